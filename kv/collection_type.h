@@ -41,8 +41,8 @@ enum class Growth : uint8_t {
   kNone = 0,
   // It adds data, so an oversized range and a full engine refuse it.
   kRows = 1,
-  // It is a piece, which is also refused while the disk is nearly full.
-  kBulk = 2,
+  // It goes to blob files, and is also refused while the disk is nearly full.
+  kBlobs = 2,
   // It adds a few rows, and a run of such writes frees more in the end. So it counts like kRows,
   // but may use a quarter of a full disk's reserve.
   kPacking = 3,
@@ -101,8 +101,8 @@ class CollectionType {
   }
   // This is only asked while room is short.
   virtual Growth GrowthOf(Operation operation, const absl::Cord& body) const = 0;
-  // [C-16] The leader asks this before it logs a command that may be answered early. `engine` has
-  // the applied state. Without a result, the answer waits for the quorum.
+  // [C-16] The leader asks this before it logs a command that may be acknowledged by the leader
+  // alone. `engine` has the applied state. Without a result, the answer waits for the quorum.
   virtual std::optional<LeaderOnlyAck> AckLeaderOnly(const RangeScope& /*scope*/,
                                                      const Command& /*command*/,
                                                      const Engine& /*engine*/) const {

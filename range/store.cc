@@ -5,6 +5,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "absl/strings/str_cat.h"
+#include "api/text/reason.h"
 #include "consensus/lease/lease_table.h"
 #include "kv/engine/blob_values.h"
 #include "kv/engine/indexed_batch.h"
@@ -61,7 +63,6 @@
 #include "range/turn/replica_timers.h"
 #include "range/turn/request_intake.h"
 #include "range/types/descriptor.h"
-#include "range/types/rollback.h"
 
 namespace rasputin::range {
 namespace {
@@ -80,14 +81,16 @@ constexpr int kRoundsMax = 8;
 // No peer has to agree to what such a store serves, so a copy may have run for long [S-10].
 absl::Status WarnIfQuorumAlone(const absl::Status& verdict, const ReplicaTable& replicas,
                                const Siblings& siblings) {
-  const std::string text(verdict.message());
-  if (!TellsOfRollback(text) || text.ends_with(kMayHaveServed)) return verdict;
+  if (!api::IsBecause(verdict, api::Reason::kRolledBack) ||
+      api::IsBecause(verdict, api::Reason::kMayHaveServed))
+    return verdict;
   for (const auto& [range, replica] : replicas.all()) {
     const auto is_local = [&](uint64_t store) {
       return StoreId(store) == replicas.store() || siblings.IsLocal(StoreId(store));
     };
     if (HasQuorumOn(replica->descriptor(), is_local))
-      return absl::DataLossError(text + "; " + kMayHaveServed);
+      return absl::DataLossError(
+          absl::StrCat(verdict.message(), "; ", api::PhraseOf(api::Reason::kMayHaveServed)));
   }
   return verdict;
 }
@@ -290,7 +293,8 @@ absl::Status Store::Impl::Recover(const Recovered& recovered) {
 
 absl::Status Store::Impl::RunLeaderOnlyLedger(const ClockReading& now) {
   if (early.counters().window_bytes > 0) {
-    for (Replica* replica : replicas.awake()) replica->proposer().TendEarly(now, outbox.answers());
+    for (Replica* replica : replicas.awake())
+      replica->proposer().TendLeaderOnly(now, outbox.answers());
   }
   return early.Run(now.boot);
 }
@@ -455,7 +459,7 @@ StoreCounters Store::counters() const {
   if (counters.early.window_bytes > 0) {
     for (const auto& [range, replica] : impl_->replicas.all()) {
       counters.early.window_since =
-          std::min(counters.early.window_since, replica->proposer().EarlySince());
+          std::min(counters.early.window_since, replica->proposer().LeaderOnlySince());
     }
   }
   return counters;
@@ -680,7 +684,7 @@ void Store::LeaseStep(const ClockReading& now, const consensus::lease::LeaseMess
 }
 void Store::LeaseHearStranger(const ClockReading& now,
                               const consensus::lease::LeaseMessage& message) {
-  impl_->lease_driver.HearStranger(now, message);
+  impl_->lease_driver.HearUnknownStore(now, message);
 }
 void Store::SetLeaseConnected(const ClockReading& now, StoreId peer, bool is_connected) {
   impl_->lease_driver.SetConnected(now, peer, is_connected);

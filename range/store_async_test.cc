@@ -101,7 +101,7 @@ class LeaderOnlyAcks : public testing::Test {
     return Submit(Operation::kGet, get.SerializeAsString());
   }
 
-  // Store 1 dies with three early sets and one that waits, and another store takes over.
+  // Store 1 dies with three leader-only sets and one that waits, and another store takes over.
   void LoseThree() {
     ASSERT_TRUE(Set("lost").early());
     ASSERT_EQ(Batch(0, {0, 1}).outcome(), Outcome::kOk);

@@ -38,7 +38,7 @@ class StoreColdTest : public testing::Test, public ColdCluster {
     EXPECT_TRUE(message.ParseFromString(std::string(response.body)));
     return message;
   }
-  // Checks that store 1 has started so many jobs, and does not answer without them.
+  // Checks that store 1 has started this many jobs, and does not answer without them.
   void ExpectHeld(const Reply& reply, size_t jobs = 1) {
     cluster.RunFor(20);
     EXPECT_FALSE(reply.has_value());

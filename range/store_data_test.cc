@@ -97,7 +97,7 @@ class StoreDataTest : public testing::Test {
     get.set_staleness_max_ms(staleness_max_ms);
     return Send(Operation::kGet, key, get.SerializeAsString());
   }
-  // Closes the range with a hold, and awaits its locks.
+  // Closes the range with a protected timestamp, and awaits its locks.
   Call* Close(uint64_t at = 0) {
     storage::v1::CloseCommand close;
     close.set_at(at);

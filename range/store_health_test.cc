@@ -106,7 +106,7 @@ TEST(StoreBacklog, IsAppliedInShortTurns) {
 
 TEST(StoreBacklog, OfSmallRowsIsAppliedInShortTurnsToo) {
   TestClusterOptions options;
-  options.store.apply_entries_max = 100'000;  // A pipeline puts so many rows into a few entries.
+  options.store.apply_entries_max = 100'000;  // A pipeline puts this many rows into a few entries.
   TestCluster cluster(options);
   const auto write = [&cluster](const std::string& key) {
     cluster.CallLeader(2, kv::Operation::kSet, CollectionPrefix(kDefaultCollectionId) + key,

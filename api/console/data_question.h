@@ -15,7 +15,7 @@
 namespace rasputin::api {
 
 inline constexpr size_t kDataRowsMax = 25;
-// A list shows so much of each value, and the view of one item so much.
+// These limit how much of a value is shown in a list, and in the view of one item.
 inline constexpr size_t kDataPreviewBytesMax = 120;
 inline constexpr size_t kDataValueBytesMax = 16 << 10;
 // The answer of a streaming call is its responses, joined. Those after this many bytes are dropped.

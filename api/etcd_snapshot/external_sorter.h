@@ -21,7 +21,7 @@ namespace rasputin::api::etcd {
 
 class ExternalSorter {
  public:
-  // Each value takes so many further bytes, in memory and in the file.
+  // Each value takes this many further bytes, in memory and in the file.
   static constexpr uint64_t kBytesPerValue = 16;
 
   // The file must outlive the object. A run, with its last value, must stay below 4 GiB.

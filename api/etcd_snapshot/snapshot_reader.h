@@ -48,7 +48,7 @@ class SnapshotReader {
     uint64_t bytes = 0;           // This is the size of all keys and values.
     uint64_t key_bytes_max = 0;   // This is the size of the longest key.
     uint64_t pair_bytes_max = 0;  // This is the size of the largest key with its value.
-    // So many keys name a lease that the file lacks. etcd keeps such keys for ever, so they are
+    // This many keys name a lease that the file lacks. etcd keeps such keys for ever, so they are
     // yielded without a lease.
     uint64_t orphaned_keys = 0;
     uint64_t leases = 0;

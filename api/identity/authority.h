@@ -48,7 +48,7 @@ class Authority {
   static absl::StatusOr<Authority> Restore(absl::string_view certificates, absl::string_view key);
 
   // Makes a new key and its certificate for the `cluster`, `user` and `hosts` of `holder`. A node
-  // needs at least one host. A user has none, and his certificate cannot be used by a server.
+  // needs at least one host. A user has none, and its certificate cannot be used by a server.
   absl::StatusOr<IssuedCertificate> Issue(const Identity& holder, Validity validity) const;
   // Does the same for a key that exists.
   absl::StatusOr<CertificatePtr> Certify(const Identity& holder, evp_pkey_st* key,

@@ -23,7 +23,7 @@
 namespace rasputin::api {
 namespace {
 
-// A message shows at most so much of a name that a stranger may have chosen.
+// A message shows at most this much of a name, which anybody may have chosen.
 constexpr size_t kShownBytesMax = 200;
 
 struct AlternativeNames {

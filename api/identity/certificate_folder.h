@@ -20,7 +20,7 @@ inline constexpr char kClientAuthoritiesFile[] = "client-ca.crt";
 inline constexpr char kCertificateFile[] = "tls.crt";
 inline constexpr char kKeyFile[] = "tls.key";
 
-// So long before a certificate expires, its holder is warned.
+// This long before a certificate expires, its holder is warned.
 inline constexpr int64_t kExpiryWarningSeconds = int64_t{30} * 24 * 3600;
 
 enum class FolderUse : uint8_t {

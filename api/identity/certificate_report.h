@@ -16,14 +16,14 @@ struct CertificateReport {
   std::string holder;  // The URI name, or else the subject. It is empty if nothing could be read.
   std::vector<std::string> hosts;
   std::string key_id;
-  // For the holder of a folder, this is earlier than his certificate says if an authority ends
+  // For the holder of a folder, this is earlier than its certificate says if an authority ends
   // first.
   int64_t expires_at_seconds = 0;
   std::string problem;  // It is empty if the certificate or its folder can be used.
   std::string warning;  // It says which clients cannot work with a usable folder, or is empty.
 };
 
-// Checks a folder as its holder would, and describes his certificate. Without one, it describes the
+// Checks a folder as its holder would, and describes its certificate. Without one, it describes the
 // first authority.
 CertificateReport ReportFolder(const std::string& folder, int64_t now_seconds);
 

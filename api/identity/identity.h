@@ -23,7 +23,7 @@ struct Identity {
   std::vector<std::string> hosts;  // The DNS and IP names.
   std::string key_id;              // See type.v1.RefusedCertificate.
   int64_t expires_at_seconds = 0;  // The time counts from 1970-01-01 UTC.
-  // The holder is known to have the cluster's secret, so `hosts` would not limit him.
+  // The holder is known to have the cluster's secret, so `hosts` would not limit it.
   bool signs_own_hosts = false;
 };
 

@@ -1,6 +1,6 @@
 // Takes the lines that protobuf would write to standard error.
 //
-// They can quote keys and values, and a stranger can cause one with each request. Since version 22,
+// They can quote keys and values, and anybody can cause one with each request. Since version 22,
 // protobuf writes to Abseil's log, so the lines of other libraries that use that log are taken too.
 
 #ifndef RASPUTIN_API_MESSAGES_PROTOBUF_LOG_H_

@@ -12,7 +12,7 @@ namespace rasputin::api {
 
 // A keyspace skips at least this many revisions.
 inline constexpr uint64_t kRevisionsSkipped = 1'000'000'000;
-// No keyspace makes so many revisions in a millisecond.
+// No keyspace makes this many revisions in a millisecond.
 inline constexpr uint64_t kRevisionsPerMs = 100;
 // This is 2026-01-01. Revisions that count from here keep to 14 digits for 30 years.
 inline constexpr uint64_t kRevisionEpochMs = 1'767'225'600'000;

@@ -7,7 +7,7 @@
 
 namespace rasputin::api {
 
-// A recovery of the meta range skips so many [H-14].
+// A recovery of the meta range skips this many [H-14].
 inline constexpr uint64_t kCollectionIdsSkipped = 1'000'000;
 
 }  // namespace rasputin::api

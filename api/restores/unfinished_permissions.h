@@ -1,4 +1,4 @@
-// The mark of a restore of the permissions that has not ended.
+// The marker of a restore of the permissions that has not ended.
 //
 // Users and tokens come back one by one. Senders must not give up their backlog meanwhile.
 

@@ -25,7 +25,8 @@ inline constexpr size_t kExponentialBucketsMax = 1024;
 inline constexpr int32_t kExponentialScaleMin = -10;
 inline constexpr int32_t kExponentialScaleMax = 8;
 inline constexpr size_t kLastPointStateBytesMax = 32 << 10;
-// Beyond this size, a cell forgets its oldest marks. Each takes kLastPointBytes and its state.
+// Beyond this size, a cell forgets its oldest last points. Each takes kLastPointBytes and its
+// state.
 inline constexpr size_t kLastPointsBytesMax = 256 << 10;
 inline constexpr size_t kLastPointBytes = 24;
 // Unless a cell is packed, Histogram::Thin keeps about the first number of its samples, and it

@@ -126,8 +126,8 @@ struct EncodedCell {
 };
 
 bool SplitCell(absl::string_view bytes, EncodedCell* cell);
-// Returns whether a cell has anything but marks, points and packed samples, which add up without
-// counting twice.
+// Returns whether a cell has anything but last points, points and packed samples, which add up
+// without counting twice.
 inline bool HasPlainValues(const EncodedCell& cell) {
   return cell.counted.count != 0 || (cell.format != CellFormat::kPacked && !cell.samples.empty());
 }

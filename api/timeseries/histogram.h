@@ -43,14 +43,15 @@ class Histogram {
 
   Histogram() = default;
   // With kShifted, all that is added goes to shifted buckets, those of a sender by their middles.
-  // Kind, unit and marks are dropped, Assign does not read `exact`, and only cells of that
+  // Kind, unit and last points are dropped, Assign does not read `exact`, and only cells of that
   // format can be added. With kPacked, or once a packed cell was added, samples are never thinned,
   // and the caller must keep their number within kPackedSamplesMax.
   explicit Histogram(CellFormat format) : format_(format) { Clear(); }
 
   // The samples that are recordable count as values.
   Summary summary() const;
-  // There is no value, mark, sample or point. A cell that is not empty can still have the count 0.
+  // There is no value, last point, sample or point. A cell that is not empty can still have the
+  // count 0.
   bool empty() const {
     return cell_.counted.count == 0 && cell_.last_points.empty() && cell_.samples.empty() &&
            cell_.points.empty();
@@ -101,8 +102,8 @@ class Histogram {
   // buckets of the two. Returns false if the bytes are malformed, if neither width divides the
   // other, or if both have points. The contents are then unspecified, until Clear.
   [[nodiscard]] bool AddEncoded(absl::string_view encoded);
-  // Does the same for a cell of any series: it leaves out marks and points, and samples become
-  // plain values. It sets any `outline` to what Inspect would return.
+  // Does the same for a cell of any series: it leaves out last points and points, and samples
+  // become plain values. It sets any `outline` to what Inspect would return.
   [[nodiscard]] bool AddValues(absl::string_view encoded, Outline* outline = nullptr);
   // Drops the last points, and turns the samples into plain values.
   void KeepOnlyValues();

@@ -39,7 +39,7 @@ std::optional<ExponentialBuckets> CheckedExponential(const ExponentialBuckets& g
 // The sum gets the lower scale and the higher threshold of the two.
 void AddExponential(ExponentialBuckets other, ExponentialBuckets* sum);
 // Lowers the scale until there are at most kExponentialBucketsMax buckets, and until these are
-// about as wide as so many joined buckets.
+// about as wide as this many joined buckets.
 void LimitExponential(uint32_t buckets_joined, ExponentialBuckets* buckets);
 
 }  // namespace rasputin::api

@@ -14,7 +14,8 @@ namespace {
 // These are parts of D. A slot is long enough for a campaign with its two syncs.
 constexpr int kSlotsPerLease = 20;
 constexpr int kRepeatsPerLease = 100;
-// Leases are renewed at least every D/5, so two promises to a dead store end at most so far apart.
+// Leases are renewed at least every D/5, so two promises to a dead store end at most this far
+// apart.
 constexpr int kRepeatWindowsPerLease = 4;
 
 // [H-20] Orders the voters by a hash of the range, so that all replicas agree.

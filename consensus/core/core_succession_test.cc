@@ -30,7 +30,7 @@ Duration WaitOf(uint64_t range, uint64_t self, int voters = 3) {
   return lone.core->NextDeadline() - lone.now.boot;
 }
 
-// Returns a range in which replica 1 waits so long for its turn.
+// Returns a range in which replica 1 waits this long for its turn.
 uint64_t RangeWithWait(Duration wait) {
   uint64_t range = 1;
   while (range < 100 && WaitOf(range, 1) != wait) ++range;

@@ -49,7 +49,8 @@ class Replicator {
   void AnnounceHeldByAll();
   void OnEntriesRead(ReplicaId member, std::vector<Entry> entries);
 
-  // These return null for this replica, for strangers, and unless this replica leads.
+  // These return null for this replica, for replicas that are no members, and unless this replica
+  // leads.
   Progress* Find(ReplicaId id);
   const Progress* Find(ReplicaId id) const;
   Index term_start() const { return term_start_; }

@@ -2,7 +2,7 @@
 //
 // Its users see ordinary values. Their keys must lie below the key space `v`. It is deterministic
 // if the other engine and the files are. The threading rules of Engine apply, and rows are staged
-// by the writing thread. That thread must also call bulk()->Run, or no space is ever freed.
+// by the writing thread. That thread must also call blob()->Run, or no space is ever freed.
 
 #ifndef RASPUTIN_KV_BLOB_BLOB_ENGINE_H_
 #define RASPUTIN_KV_BLOB_BLOB_ENGINE_H_
@@ -23,7 +23,7 @@ struct BlobCounts {
   uint64_t live_bytes = 0;
   uint64_t written_bytes = 0;
   uint64_t freed_bytes = 0;
-  uint64_t checked_values = 0;  // The sweeper has looked at so many.
+  uint64_t checked_values = 0;  // The sweeper has looked at this many.
 };
 
 class BlobEngine : public Engine {

@@ -33,7 +33,7 @@ struct BlobOptions {
   uint64_t queue_bytes = 16 << 20;
 
   std::chrono::nanoseconds sweep_interval = std::chrono::seconds(1);
-  uint64_t sweep_values = 256;  // One slice of sweeping looks at so many values.
+  uint64_t sweep_values = 256;  // One slice of sweeping looks at this many values.
   // This many dead bytes are worth a flush at once. Fewer wait for five intervals.
   uint64_t sweep_flush_bytes = 64 << 20;
   uint64_t sweep_memory_bytes = 4 << 20;  // Limits each of the sweeper's lists.

@@ -19,9 +19,9 @@
 namespace rasputin::kv {
 namespace {
 
-constexpr absl::string_view kMarkKey(kLedgerBegin, sizeof(kLedgerBegin) - 1);
+constexpr absl::string_view kMarkerKey(kLedgerBegin, sizeof(kLedgerBegin) - 1);
 constexpr int kIntervalsUntilFlush = 5;
-// An interval has this many slices of a search, or so many looks at a running flush.
+// An interval has this many slices of a search, or this many looks at a running flush.
 constexpr int kSlicesPerInterval = 100;
 constexpr int kPollsPerInterval = 5;
 // Stepping over this many deleted rows costs about as much as checking one value.
@@ -30,7 +30,7 @@ constexpr uint64_t kPassesPerValue = 8;
 // Estimates the memory of an entry in one of the lists, which has about two such keys.
 uint64_t MemoryOf(const std::string& key) { return 128 + 2 * key.size(); }
 
-absl::StatusOr<uint64_t> DecodeMark(const absl::StatusOr<std::optional<std::string>>& row) {
+absl::StatusOr<uint64_t> DecodeMarker(const absl::StatusOr<std::optional<std::string>>& row) {
   if (!row.ok()) return row.status();
   if (!row->has_value()) return 0;
   if ((*row)->size() != 8) return absl::DataLossError("the mark of the bulk sweeper is malformed");
@@ -69,22 +69,22 @@ BlobSweeper::DeadValues::iterator BlobSweeper::Forget(DeadValues::iterator dead)
 absl::StatusOr<BlobSweeper::Time> BlobSweeper::Run(Time now, bool urgent) {
   const Time interval = options_->sweep_interval;
   if (IsIdle()) return interval;
-  const absl::StatusOr<uint64_t> flushed = DecodeMark(rows_->GetPersisted(kMarkKey));
+  const absl::StatusOr<uint64_t> flushed = DecodeMarker(rows_->GetPersisted(kMarkerKey));
   if (!flushed.ok()) return flushed.status();
-  mark_ = std::max(mark_, *flushed);  // This continues the marks of an earlier process.
-  if (freed_.empty() && (*flushed > flushed_mark_ || now >= free_at_)) {
-    flushed_mark_ = *flushed;
+  marker_ = std::max(marker_, *flushed);  // This continues the markers of an earlier process.
+  if (freed_.empty() && (*flushed > flushed_marker_ || now >= free_at_)) {
+    flushed_marker_ = *flushed;
     free_at_ = now + interval;
     Free(*flushed);
   }
-  // The search must see the values that are not listed yet, and the mark must follow the search.
+  // The search must see the values that are not listed yet, and the marker must follow the search.
   absl::Status status = WriteRows();
   if (status.ok() && HasSuspects() && HasRoom()) status = Search();
   if (status.ok()) status = WriteRows();
   if (!status.ok()) return status;
 
   const bool searches = !searched_.empty() && HasRoom();
-  if (*flushed == mark_) bytes_awaiting_flush_ = 0;
+  if (*flushed == marker_) bytes_awaiting_flush_ = 0;
   flush_at_ = bytes_awaiting_flush_ == 0
                   ? Time::max()
                   : std::min(flush_at_, now + kIntervalsUntilFlush * interval);
@@ -96,7 +96,7 @@ absl::StatusOr<BlobSweeper::Time> BlobSweeper::Run(Time now, bool urgent) {
     flush_at_ = Time::max();
   }
   if (searches) return interval / kSlicesPerInterval;
-  const bool flushes = *flushed < mark_ && bytes_awaiting_flush_ == 0;
+  const bool flushes = *flushed < marker_ && bytes_awaiting_flush_ == 0;
   return flushes || !freed_.empty() ? interval / kPollsPerInterval : interval;
 }
 
@@ -145,10 +145,10 @@ absl::Status BlobSweeper::Check(const EngineIterator& at) {
   } else {
     sizes_->Remove(row->key);
   }
-  wants_mark_ = true;
+  wants_marker_ = true;
   bytes_awaiting_flush_ += row->key.size() + row->location.size;
   dead_memory_bytes_ += MemoryOf(ledger_key);
-  dead_.emplace(std::move(ledger_key), Dead{*std::move(row), mark_ + 1, views_->last()});
+  dead_.emplace(std::move(ledger_key), Dead{*std::move(row), marker_ + 1, views_->last()});
   return absl::OkStatus();
 }
 
@@ -159,22 +159,22 @@ absl::Status BlobSweeper::WriteRows() {
   if (deletes) {
     for (const std::string& key : freed_) batch.Delete(key);
   }
-  if (wants_mark_) {
-    std::string mark;
-    AppendFixed64(mark_ + 1, &mark);
-    batch.Put(std::string(kMarkKey), std::move(mark));
+  if (wants_marker_) {
+    std::string marker;
+    AppendFixed64(marker_ + 1, &marker);
+    batch.Put(std::string(kMarkerKey), std::move(marker));
   }
   if (absl::Status status = ledger_->Write(std::move(batch)); !status.ok()) return status;
   if (deletes) freed_.clear();
-  if (std::exchange(wants_mark_, false)) ++mark_;
+  if (std::exchange(wants_marker_, false)) ++marker_;
   return absl::OkStatus();
 }
 
-void BlobSweeper::Free(uint64_t flushed_mark) {
+void BlobSweeper::Free(uint64_t flushed_marker) {
   std::vector<LedgerRow> values;
   for (auto at = dead_.begin(); at != dead_.end();) {
     Dead& dead = at->second;
-    const bool is_flushed = dead.mark <= flushed_mark;
+    const bool is_flushed = dead.marker <= flushed_marker;
     if (!is_flushed || views_->Covers(dead.row.key, dead.last_view)) {
       ++at;
       continue;

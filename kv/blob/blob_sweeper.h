@@ -57,7 +57,7 @@ class BlobSweeper {
   using Spans = std::map<std::string, std::string>;
   struct Dead {
     LedgerRow row;
-    uint64_t mark = 0;       // The first mark that was written after it was found.
+    uint64_t marker = 0;     // The first marker that was written after it was found.
     uint64_t last_view = 0;  // Later views cannot see it.
   };
   using DeadValues = std::map<std::string, Dead>;  // The key is that of the ledger.
@@ -68,7 +68,7 @@ class BlobSweeper {
   absl::Status Search();
   absl::Status Check(const EngineIterator& at);
   absl::Status WriteRows();
-  void Free(uint64_t flushed_mark);
+  void Free(uint64_t flushed_marker);
   DeadValues::iterator Forget(DeadValues::iterator dead);
 
   const BlobOptions* const options_;
@@ -84,11 +84,11 @@ class BlobSweeper {
   DeadValues dead_;
   uint64_t dead_memory_bytes_ = 0;
   std::set<std::string> freed_;  // These rows of the ledger are still to be deleted.
-  // The *mark* is a row with a number that grows. Once the flushed state has it, that state also
+  // The *marker* is a row with a number that grows. Once the flushed state has it, that state also
   // has all earlier writes.
-  uint64_t mark_ = 0;
-  bool wants_mark_ = false;
-  uint64_t flushed_mark_ = 0;
+  uint64_t marker_ = 0;
+  bool wants_marker_ = false;
+  uint64_t flushed_marker_ = 0;
   uint64_t bytes_awaiting_flush_ = 0;  // No flush was started for these dead values yet.
   Time flush_at_ = Time::max();
   Time free_at_ = Time::min();  // Values that views held back are looked at again then.

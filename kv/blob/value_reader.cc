@@ -24,7 +24,7 @@ namespace rasputin::kv {
 namespace {
 
 constexpr size_t kDamagedMax = 1024;
-// A slice of the search passes so many rows of the ledger, or reads 16 values.
+// A slice of the search passes this many rows of the ledger, or reads 16 values.
 constexpr uint64_t kSeekStepsMax = 8192;
 
 }  // namespace

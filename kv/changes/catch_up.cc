@@ -69,7 +69,7 @@ absl::StatusOr<std::unique_ptr<EngineIterator>> SeekJoined(const Engine& engine,
 }  // namespace
 
 CatchUp::CatchUp(const RangeScope& scope, absl::string_view start, absl::string_view end,
-                 const ChangePosition& from, uint64_t mark)
+                 const ChangePosition& from, uint64_t checkpoint)
     : collection_(scope.collection_id),
       item_type_(scope.item_type),
       data_(DataSpan(collection_, start, end)),
@@ -78,7 +78,7 @@ CatchUp::CatchUp(const RangeScope& scope, absl::string_view start, absl::string_
       begin_(from),
       last_read_(from),
       merged_to_(from),
-      end_(ChangePosition::After(mark)) {}
+      end_(ChangePosition::After(checkpoint)) {}
 
 uint64_t CatchUp::FirstVersionOf(absl::string_view key) const {
   return key < begin_.key ? begin_.version + 1 : begin_.version;

@@ -25,9 +25,10 @@ namespace rasputin::kv {
 
 class CatchUp {
  public:
-  // It serves the user keys [start, end) from a position up to `mark`, which is complete [T-4].
+  // It serves the user keys [start, end) from a position up to `checkpoint`, which is complete
+  // [T-4].
   CatchUp(const RangeScope& scope, absl::string_view start, absl::string_view end,
-          const ChangePosition& from, uint64_t mark);
+          const ChangePosition& from, uint64_t checkpoint);
 
   // Returns whether Read takes this position. Several readers can follow each other.
   bool Covers(const ChangePosition& from) const {

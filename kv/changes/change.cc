@@ -65,8 +65,8 @@ std::optional<std::vector<EncodedChange>> SplitChanges(const absl::Cord& page) {
   return changes;
 }
 
-absl::Cord ToSubscribeResponse(std::string changes, uint64_t mark, bool partial) {
-  AppendNumberField(SubscribeResponse::kCompleteToFieldNumber, mark, &changes);
+absl::Cord ToSubscribeResponse(std::string changes, uint64_t checkpoint, bool partial) {
+  AppendNumberField(SubscribeResponse::kCompleteToFieldNumber, checkpoint, &changes);
   AppendNumberField(SubscribeResponse::kPartialFieldNumber, partial, &changes);
   return absl::Cord(std::move(changes));
 }

@@ -21,9 +21,9 @@ struct ChangePosition {
   uint64_t version = 0;
   std::string key;
 
-  // Returns the position of a reader that has everything up to the mark.
-  static ChangePosition After(uint64_t mark) { return {mark + 1, {}}; }
-  uint64_t mark() const { return version - 1; }
+  // Returns the position of a reader that has everything up to the checkpoint.
+  static ChangePosition After(uint64_t checkpoint) { return {checkpoint + 1, {}}; }
+  uint64_t checkpoint() const { return version - 1; }
 
   friend bool operator<(const ChangePosition& a, const ChangePosition& b) {
     return a.version != b.version ? a.version < b.version : a.key < b.key;
@@ -81,7 +81,7 @@ class ChangePage {
 std::optional<std::vector<EncodedChange>> SplitChanges(const absl::Cord& page);
 
 // Completes encoded changes to a SubscribeResponse.
-absl::Cord ToSubscribeResponse(std::string changes, uint64_t mark, bool partial);
+absl::Cord ToSubscribeResponse(std::string changes, uint64_t checkpoint, bool partial);
 
 }  // namespace rasputin::kv
 

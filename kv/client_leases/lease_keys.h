@@ -18,7 +18,7 @@ namespace rasputin::kv {
 // No user can create a collection of this name, because '@' is not allowed.
 inline constexpr char kClientLeaseCollection[] = "@client-leases";
 inline constexpr size_t kClientLeaseKeyBytes = 8;
-// A node reserves so many ids at a time. The row of the id 0 holds the next free one.
+// A node reserves this many ids at a time. The row of the id 0 holds the next free one.
 inline constexpr uint64_t kClientLeaseIdBlock = 1024;
 // No row has this version.
 inline constexpr uint64_t kVersionOfNoRow = 1;

@@ -1,6 +1,6 @@
 // What an engine offers for the large values that it keeps in blob files: upkeep, room and repair.
 //
-// Engine::bulk() returns it, and kv/blob implements it. State machines do not need it. Unless a
+// Engine::blob() returns it, and kv/blob implements it. State machines do not need it. Unless a
 // method says otherwise, only the engine's writing thread may call it.
 
 #ifndef RASPUTIN_KV_ENGINE_BLOB_VALUES_H_

@@ -13,7 +13,7 @@
 namespace rasputin::kv {
 namespace {
 
-// One wrong read among so many leaves two right ones in a row.
+// One wrong read among this many leaves two right ones in a row.
 constexpr int kRereadsMax = 4;
 
 std::atomic<void (*)(const std::string&)> glitch_listener{nullptr};

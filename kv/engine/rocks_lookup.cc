@@ -19,7 +19,7 @@ namespace {
 
 constexpr int kFillsAfterLargeRow = 16;
 constexpr int kSingleBatches = 16;
-// After so many refusals in a row, only one in this many lookups searches the tables.
+// After this many refusals in a row, only one in this many lookups searches the tables.
 constexpr unsigned kRefusalsPerSearch = 16;
 
 }  // namespace

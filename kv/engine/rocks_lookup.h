@@ -41,7 +41,7 @@ class RocksLookup {
   mutable std::atomic<int> fills_left_{0};
   // Counts the lookups under NoWait since the last one that succeeded, and is just as inexact.
   mutable std::atomic<unsigned> refusals_{0};
-  // So many further calls of GetMany look each key up alone, because one had to do that anyway.
+  // This many further calls of GetMany look each key up alone, because one had to do that anyway.
   mutable std::atomic<int> single_batches_left_{0};
 };
 

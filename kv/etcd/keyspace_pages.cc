@@ -24,7 +24,7 @@ constexpr int64_t kOldRowSeekSteps = 24;
 constexpr uint64_t kPagePassesMax = 1000;
 // A page ends with the key in which it reaches this size.
 constexpr uint64_t kKeyPageBytes = 1 << 20;
-// An encoded key takes at most so much beyond its key and its value.
+// An encoded key takes at most this much beyond its key and its value.
 constexpr uint64_t kKeyValueExtraBytesMax = 80;
 constexpr size_t kPageLeasesMax = 2000;
 

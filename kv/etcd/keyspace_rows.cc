@@ -300,7 +300,7 @@ KeyspaceKeyRow KeyspaceRows::At(absl::string_view key, const KeyspaceKeyRow& new
   KeyspaceKeyRow then;
   if (newest.before == 0 || !ok()) return then;
   if (newest.before <= revision) {
-    // The row is only missing if it was the mark of a deletion, and has been swept.
+    // The row is only missing if it was the marker of a deletion, and has been swept.
     const std::optional<ValueHead> head = GetHead(ValueKey(key, newest.before));
     return head.has_value() ? DecodeValueHead(newest.before, head->bytes, head->size) : then;
   }

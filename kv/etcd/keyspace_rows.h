@@ -64,7 +64,7 @@ struct KeyspaceStateRow {
   uint64_t unswept_part = 0;
   uint64_t users_revision = 0;
   uint64_t authenticates = 0;  // This is 0 or 1.
-  // During a load, these name who has begun it last, and his last step.
+  // During a load, these name the loader that began it last, and its last step.
   uint64_t loader = 0;
   uint64_t load_sequence = 0;
 };

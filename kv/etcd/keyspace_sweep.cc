@@ -19,15 +19,15 @@ constexpr size_t kSweptChanges = 1000;
 constexpr size_t kSweptPayloadBytes = 1 << 20;
 constexpr uint64_t kEarlySweptBytesMin = 1 << 20;
 
-// Returns whether a hold needs the revision before this one. A read at the horizon sees the last
-// revision that was made by then, and the swept revision must not pass that.
+// Returns whether a protected timestamp needs the revision before this one. A read at the horizon
+// sees the last revision that was made by then, and the swept revision must not pass that.
 bool IsAboveHorizon(uint64_t revision, KeyspaceWriter* writer) {
   const uint64_t horizon = HorizonOf(writer->scope());
   return horizon < writer->scope().floor &&
          writer->rows().VersionOf(revision).value_or(0) > horizon;
 }
 
-// Returns whether a sweep that has taken so much leaves the next part to another one.
+// Returns whether a sweep that has taken this much leaves the next part to another one.
 bool HasSweptEnough(size_t changes, size_t payload_bytes, const KeyspaceWriter& writer) {
   return changes >= kSweptChanges || (writer.unlimited() && payload_bytes >= kSweptPayloadBytes);
 }

@@ -12,7 +12,7 @@
 namespace rasputin::kv {
 
 // Removes about 1,000 changes below both `below` and the compacted revision. Returns whether
-// another call would remove more. Changes that a hold keeps do not count as such.
+// another call would remove more. Changes that a protected timestamp keeps do not count as such.
 bool SweepKeyspace(uint64_t below, KeyspaceWriter* writer);
 
 }  // namespace rasputin::kv

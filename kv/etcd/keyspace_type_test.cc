@@ -591,7 +591,7 @@ TEST_F(Keyspace, DeletesAnyNumberOfKeysInOneRevisionAndSweepsThemInSteps) {
     ++sweeps;
   }
   EXPECT_GT(sweeps, 100);
-  EXPECT_EQ(Rows().size(), 1 + 2 * 60'000u + 120);  // The marks of the deletions are left.
+  EXPECT_EQ(Rows().size(), 1 + 2 * 60'000u + 120);  // The markers of the deletions are left.
   Write({PutOf("k5", "")});
   EXPECT_EQ(Write({DeletionOf("k", "l")}).decisions(0).deleted(0), 1u);
   Compact(static_cast<int64_t>(Write({PutOf("z", "")}).state().revision()));

@@ -1,5 +1,5 @@
-// Judges, inside the keyspace, what a node cannot know about its caller: whether his permissions
-// still stand [E-31], and whether he may use a lease [E-15].
+// Judges, inside the keyspace, what a node cannot know about its caller: whether the caller's
+// permissions still stand [E-31], and whether the caller may use a lease [E-15].
 //
 // It only reads, and errors stay in the rows. The class is deterministic and not thread-safe.
 
@@ -31,14 +31,14 @@ class KeyspaceJudge {
                 const storage::v1::KeyspaceCaller& caller)
       : rows_(rows), users_(rows), state_(state), caller_(caller) {}
 
-  // Refuses a visitor whose user or roles have changed since he was judged. It reads no row as long
-  // as no user has changed at all.
+  // Refuses an etcd user whose record or roles have changed since the call was judged. It reads no
+  // row as long as no user has changed at all.
   Refusal CheckCaller();
-  // Refuses the caller as above, and a visitor who may not use a lease that any branch names.
+  // Refuses the caller as above, and an etcd user who may not use a lease that any branch names.
   Refusal CheckTransaction(const etcdserverpb::TxnRequest& request);
   // Refuses a lease that is missing, or that the caller may not renew, revoke or attach keys to.
   Refusal CheckLease(const std::optional<storage::v1::KeyspaceLease>& lease);
-  // Refuses a visitor who may not read all keys of these leases.
+  // Refuses an etcd user who may not read all keys of these leases.
   Refusal CheckListed(const google::protobuf::RepeatedPtrField<storage::v1::KeyspaceLease>& leases);
 
  private:
@@ -58,10 +58,10 @@ class KeyspaceJudge {
 // Returns one refusal for each id of the read. A missing lease is not refused here.
 absl::StatusOr<std::vector<storage::v1::KeyspaceRefusal>> JudgeKeyspaceLeaseRead(
     const RangeScope& scope, const storage::v1::KeyspaceLeaseRead& read, const Engine& engine);
-// Refuses a read of a visitor as KeyspaceJudge::CheckCaller does.
+// Refuses a read of an etcd user as KeyspaceJudge::CheckCaller does.
 storage::v1::KeyspaceRefusal JudgeKeyspaceReader(const storage::v1::KeyspaceRead& read,
                                                  const KeyspaceStateRow& state, KeyspaceRows* rows);
-// Replaces the answer's page of leases by a refusal if the read's visitor may not list them.
+// Replaces the answer's page of leases by a refusal if the read's etcd user may not list them.
 void JudgeListedLeases(const storage::v1::KeyspaceRead& read, const KeyspaceStateRow& state,
                        KeyspaceRows* rows, storage::v1::KeyspaceAnswer* answer);
 

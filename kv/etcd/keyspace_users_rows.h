@@ -48,7 +48,7 @@ class KeyspaceUserRows {
   // Visits the accounts from the name `start` on, until `visit` returns false.
   void ForEach(AccountKind kind, absl::string_view start,
                absl::FunctionRef<bool(const std::string& name, Account account)> visit);
-  // Leaves out the secret and the token. Also gives the newest change of the user or his roles.
+  // Leaves out the secret and the token. Also gives the newest change of the user or its roles.
   storage::v1::KeyspaceRights PermissionsOf(absl::string_view user, uint64_t* changed = nullptr);
   // Returns the version of the command that wrote a row.
   uint64_t VersionOf(absl::string_view row);

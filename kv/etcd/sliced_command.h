@@ -17,7 +17,7 @@ namespace rasputin::kv {
 // The work that is left to one slice. The last step may exceed it.
 class SliceAllowance {
  public:
-  // Changing a key takes as long as passing so many key rows.
+  // Changing a key takes as long as passing this many key rows.
   static constexpr int64_t kRowsOfChange = 16;
 
   explicit SliceAllowance(uint64_t changes)

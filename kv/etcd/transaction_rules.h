@@ -17,7 +17,7 @@
 
 namespace rasputin::kv {
 
-// A get and a seek take as long as passing so many key rows.
+// A get and a seek take as long as passing this many key rows.
 inline constexpr int64_t kRowsOfGet = 4;
 inline constexpr int64_t kRowsOfSeek = 32;
 // The node refuses a request that breaks [E-3] with etcd's error. This only protects the rows.

@@ -16,9 +16,9 @@ namespace rasputin::kv {
 // A type gives one only for a command that it is certain to execute in full, whichever of its own
 // commands are applied first [C-16]. The range rules out other generations, locks and repeats.
 struct LeaderOnlyAck {
-  // The encoded response. It has the command's version, and says that it is early.
+  // The encoded response. It has the command's version, and has `early` set.
   std::string response;
-  // A loss of the command counts as so many lost writes: sets, records or cells.
+  // A loss of the command counts as this many lost writes: sets, records or cells.
   uint64_t writes = 1;
   // The command uses the sequence of its RequestId plus each of these.
   std::vector<uint32_t> positions = {0};

@@ -129,7 +129,7 @@ enum class Trait : uint8_t {
   kEarnsPermit,    // Served by lease, it earns the range a read permit.
   kCountdowns,     // It may read or change the leader's countdowns of leases [T-25] [E-13].
   kUrgent,         // It is never paced, because a lease must not outlast its time [T-61].
-  kSmallRows,      // Even a large body does not count as a bulk write.
+  kSmallRows,      // Even a large body does not count as a write to blob files.
 };
 
 struct OperationProperties {

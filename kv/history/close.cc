@@ -24,7 +24,7 @@ using storage::v1::Hold;
 
 // A subscriber has this long to come back, and a client to subscribe after its scan.
 constexpr uint64_t kReleasedGraceMs = 10'000;
-// An end of protected timestamps is remembered for at least this long, which outlasts any
+// A range remembers for at least this long that protected timestamps were ended. That outlasts any
 // snapshot's promise.
 constexpr uint64_t kEndRememberedMs = 12 * 60'000;
 

@@ -28,7 +28,7 @@ namespace rasputin::kv {
 struct OwnedRow : RowHeader {
   std::string bytes;  // The whole row.
   size_t payload_offset = 0;
-  uint64_t unread_bytes = 0;  // So much of the row's end was left out.
+  uint64_t unread_bytes = 0;  // This much of the row's end was left out.
 
   uint64_t payload_size() const { return payload().size() + unread_bytes; }
   absl::string_view payload() const { return absl::string_view(bytes).substr(payload_offset); }

@@ -26,7 +26,7 @@ namespace rasputin::kv {
 
 // [H-23] A `bounded` command moves at most about this many bytes of old values to the history.
 inline constexpr uint64_t kKeptBytesMax = 64 << 20;
-// Returns false if a command that writes so many keys need not be checked against that limit.
+// Returns false if a command that writes this many keys need not be checked against that limit.
 bool MayKeepTooMuch(const RangeScope& scope, uint64_t command_version, uint64_t keys);
 
 // [T-64] Ends the history before this version, whoever holds it. The window must be open.

@@ -24,8 +24,7 @@ void WriteRow(uint64_t range_id, const storage::v1::Window& row, IndexedBatch* b
   batch->Put(RangeRowKey(range_id, kWindowRow), kWindowFormat + row.SerializeAsString());
 }
 
-// A holder of both ranges gets one protected timestamp that covers both of its protected
-// timestamps.
+// A holder of both ranges gets one protected timestamp that covers the two that it had.
 void JoinHolds(const storage::v1::Window& from, storage::v1::Window* into) {
   std::map<uint64_t, Hold> holds;
   for (const Hold& hold : into->holds()) holds.emplace(hold.holder(), hold);

@@ -36,7 +36,7 @@ enum class LockKind : uint8_t {
   kWrite = 1,
   kRead = 2,
   kInterval = 3,  // A read lock on [key, end).
-  kOutcome = 4,   // The primary of a committed attempt. It holds nothing up.
+  kOutcome = 4,   // The primary lock of a committed attempt. It blocks nothing.
 };
 
 struct Lock {
@@ -48,7 +48,7 @@ struct Lock {
   std::string key;
   std::string end;
   std::string row_key;  // The key of the row in the engine.
-  // A primary names the client's request, if that has an id.
+  // A primary lock names the client's request, if that has an id.
   uint64_t request_client_id = 0;
   uint64_t request_sequence = 0;
 };
@@ -67,7 +67,7 @@ class LockTable {
   // Returns all rows. No list is empty.
   const ByAttempt& attempts() const { return attempts_; }
 
-  // Returns a write lock of the key, or null. It holds up reads [T-14]. Only a group has several.
+  // Returns a write lock of the key, or null. It blocks reads [T-14]. Only a group has several.
   const Lock* BlocksRead(absl::string_view key) const;
   // Returns the write lock of the key that is the primary of this request, or null [T-17].
   const Lock* PrimaryOfRequest(absl::string_view key, uint64_t client_id, uint64_t sequence) const;
@@ -79,13 +79,13 @@ class LockTable {
   // Returns the write lock with the lowest key in [start, end) of those up to `version`, or null.
   const Lock* FirstWriteLock(absl::string_view start, absl::string_view end,
                              uint64_t version) const;
-  // A read lock or an interval lock is overdue once a row that it saw has expired. It then holds up
+  // A read lock or an interval lock is overdue once a row that it saw has expired. It then blocks
   // reads of the newest state [T-10]. These return the first lock on the key, or in [start, end),
   // that is overdue at `version`, or null. An interval lock may begin before `start`.
   const Lock* Overdue(absl::string_view key, uint64_t version, const AttemptId& except = {}) const;
   const Lock* FirstOverdue(absl::string_view start, absl::string_view end, uint64_t version,
                            const AttemptId& except = {}) const;
-  // Returns the first lock that holds up a scan, or null. An `at` of 0 asks for the newest state.
+  // Returns the first lock that blocks a scan, or null. An `at` of 0 asks for the newest state.
   const Lock* BlocksScan(absl::string_view start, absl::string_view end, uint64_t at,
                          uint64_t floor) const;
   // Returns true if the attempt has a lock here. Outcome rows do not count.

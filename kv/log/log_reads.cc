@@ -28,11 +28,11 @@ using storage::v1::LogHead;
 using storage::v1::LogRead;
 using storage::v1::LogResult;
 
-// A read ends after stepping over so many deleted entries.
+// A read ends after stepping over this many deleted entries.
 constexpr uint64_t kLogPassesMax = 4096;
 // This exceeds what a row adds to a description, besides the name of its group.
 constexpr uint64_t kDescribedBytes = 48;
-// A search for lags looks at so many rows of groups in a partition, and pauses after this many
+// A search for lags looks at this many rows of groups in a partition, and pauses after this many
 // lags.
 constexpr int kGroupRowsMax = 1024;
 constexpr int kLaggingGroupsMax = 256;

@@ -78,7 +78,7 @@ class Log final : public CollectionType {
 
   Growth GrowthOf(Operation operation, const absl::Cord& body) const override {
     if (operation != Operation::kLogAppend) return Growth::kNone;
-    return body.size() >= kPieceBytesMin ? Growth::kBulk : Growth::kRows;
+    return body.size() >= kPieceBytesMin ? Growth::kBlobs : Growth::kRows;
   }
 
   std::optional<LeaderOnlyAck> AckLeaderOnly(const RangeScope& scope, const Command& command,

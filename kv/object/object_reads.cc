@@ -304,7 +304,7 @@ class Reading {
     return OpenFound({std::nullopt, {version, note->expires()}, note->head()}, at);
   }
 
-  // Returns whether the reader's download of that version may go on for so long.
+  // Returns whether the reader's download of that version may go on for this long.
   absl::StatusOr<bool> IsDownloadNoted(uint64_t version, uint64_t duration_ms) const {
     const auto note =
         ReadObjectNote(scope_, query_.name(), DownloadNoteId(version, query_.reader()), engine_);

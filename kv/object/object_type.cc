@@ -32,7 +32,7 @@ using storage::v1::ObjectQuery;
 using storage::v1::ObjectUpload;
 
 // On a nearly full disk, a body of this size is refused like a chunk.
-constexpr size_t kBulkBodyBytes = 32 << 10;
+constexpr size_t kLargeBodyBytes = 32 << 10;
 
 Outcome CommandAnswer(const google::protobuf::MessageLite& response) {
   return {OutcomeCode::kOk, absl::Cord(response.SerializeAsString()), {}};
@@ -346,10 +346,10 @@ class Objects final : public CollectionType {
   }
 
   Growth GrowthOf(Operation operation, const absl::Cord& body) const override {
-    if (operation == Operation::kObjectChunk) return Growth::kBulk;
+    if (operation == Operation::kObjectChunk) return Growth::kBlobs;
     if (operation == Operation::kObjectBegin) return Growth::kRows;
     if (operation != Operation::kObjectPut) return Growth::kNone;
-    if (body.size() >= kBulkBodyBytes) return Growth::kBulk;
+    if (body.size() >= kLargeBodyBytes) return Growth::kBlobs;
     ObjectCommand put;
     const bool publishes = put.ParseFromString(std::string(body)) && put.head().has_upload();
     return publishes ? Growth::kNone : Growth::kRows;

@@ -74,7 +74,8 @@ struct Range {
   GarbagePass pass;
   absl::Cord garbage;  // The pass has found this, but it is not applied yet.
 
-  // The model expects these. A hold is a pair of versions, and they are sorted by holder.
+  // The model expects these. A protected timestamp is a pair of versions, and they are sorted by
+  // holder.
   uint64_t horizon = kFirstVersion;
   uint64_t retention_ms = 0;
   std::map<uint64_t, std::pair<uint64_t, uint64_t>> holds;

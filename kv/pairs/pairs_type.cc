@@ -16,7 +16,7 @@
 namespace rasputin::kv {
 namespace {
 
-// No limit may refuse an early command when it is applied [C-16].
+// No limit may refuse a leader-only command when it is applied [C-16].
 bool KeepsTooMuch(const RangeScope& scope, const Command& command, const ParsedRequest& parsed,
                   const Engine& engine) {
   if (!command.bounded || !MayKeepTooMuch(scope, command.version, parsed.operations.size()))

@@ -17,9 +17,9 @@
 namespace rasputin::kv {
 namespace {
 
-// A larger value counts as so much, because its checksum is usually known without reading it.
+// A larger value counts as this much, because its checksum is usually known without reading it.
 constexpr uint64_t kHashedValueBytesMax = 32 << 10;
-// Stepping to a row takes about as long as hashing so many bytes.
+// Stepping to a row takes about as long as hashing this many bytes.
 constexpr uint64_t kSliceRowBytes = 64;
 
 // `visit` returns the size that the row's value counts for.

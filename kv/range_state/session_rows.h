@@ -19,7 +19,8 @@
 
 namespace rasputin::kv {
 
-// Behind its slots, a client has so many for the whole form of outcomes that are kept brief [H-22].
+// Behind its slots, a client has this many for the whole form of outcomes that are kept
+// brief [H-22].
 inline constexpr uint64_t kSessionValueSlots = 64;
 
 KeySpan SessionSpan(uint64_t range_id);

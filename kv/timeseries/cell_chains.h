@@ -34,9 +34,9 @@ class CellChains {
   void Add(absl::string_view points);
   // Returns null if the cell has no point of the stream. The chain is valid until it is changed.
   const PointChain* Find(uint64_t stream);
-  // Returns whether the cell can take so much more load within the limit.
+  // Returns whether the cell can take this much more load within the limit.
   bool HasRoom(size_t load, size_t load_max);
-  // Adds the point in the same way. The load may rise so much.
+  // Adds the point in the same way. The load may rise this much.
   void Put(uint64_t stream, TotalPoint point, size_t load);
   // Makes a copy of the point of that time, because another cell has got it.
   void GiveAway(uint64_t stream, uint64_t time_ns);

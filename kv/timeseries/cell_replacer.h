@@ -25,14 +25,14 @@ class CellReplacer {
   // An empty histogram deletes the cell. With `joins`, the stored cell keeps its samples and
   // points. Returns false if there is no room for that.
   bool Replace(CellPlace place, absl::string_view histogram, bool joins);
-  // [C-57] Returns whether the saved cell has totals with a lineage that a live stream may have
-  // counted again under another id.
+  // [C-57] Returns whether the saved cell has totals with a sender identity that a live stream may
+  // have counted again under another id.
   bool MayOverlapLiveStream(absl::string_view histogram);
 
  private:
   // Gives a copy of a saved point to the next one of its chain. Returns false if there is no room.
   bool Link(const api::LastPoint& saved);
-  // Returns a time before which no live stream without a lineage has counted anything.
+  // Returns a time before which no live stream without a sender identity has counted anything.
   uint64_t FindLiveBeginning();
 
   SelectedSeries* const rows_;

@@ -18,15 +18,15 @@ namespace rasputin::kv {
 namespace {
 
 constexpr size_t kShareBytes = 40;
-// OpenTelemetry exports so often by default.
+// OpenTelemetry exports this often by default.
 constexpr uint64_t kShareUsualGapMs = 60'000;
 // A flush makes a gap that is shorter than the sender's interval.
 constexpr uint64_t kShareGapMinMs = 15'000;
-// A report may be so much later than its interval lets expect.
+// A report may be overdue by this much.
 constexpr uint64_t kShareJitterMs = 1000;
 // A report that others have overtaken by no more than this still tells the present sum.
 constexpr uint64_t kShareOvertakenMaxMs = 60'000;
-// A silent share is kept so long, to learn the interval of a slow sender.
+// A silent share is kept this long, to learn the interval of a slow sender.
 constexpr uint64_t kShareKeptMs = 15 * 60 * 1000;
 
 }  // namespace
@@ -47,7 +47,7 @@ bool GaugeShares::Share::IsLongSilentAt(uint64_t at_ms) const {
 GaugeShares::GaugeShares(absl::string_view encoded) {
   for (; encoded.size() >= kShareBytes; encoded.remove_prefix(kShareBytes)) {
     const auto field = [encoded](size_t place) { return ReadFixed64(encoded.substr(8 * place)); };
-    // A restored mark may have any bytes.
+    // A restored last point may have any bytes.
     if (field(4) == api::kStaleSampleBits || api::IsRecordable(api::DoubleOfBits(field(4))))
       shares_.push_back({field(0), field(1), field(2), field(3), field(4)});
   }

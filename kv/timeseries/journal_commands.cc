@@ -32,7 +32,7 @@ static_assert(api::kSampleTimeMaxMs == kCellTimeMaxMs);
 
 // In the size of a run, this stands for what a view needs for a series besides its key.
 constexpr uint64_t kViewedSeriesBytes = 96;
-// A lane takes no batch while so many of its runs wait for their handover.
+// A lane takes no batch while this many of its runs wait for their handover.
 constexpr int kWaitingRunsMax = 2;
 constexpr uint64_t kRunBytesMax = uint64_t{1} << 30;
 // Only a clock that was wrong, and has been rewound [T-60], gives a version so far ahead.

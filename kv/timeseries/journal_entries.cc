@@ -17,7 +17,7 @@
 namespace rasputin::kv {
 namespace {
 
-// In the budget of a page, an entry weighs so much besides its batch.
+// In the budget of a page, an entry weighs this much besides its batch.
 constexpr int64_t kEntryBytes = 64;
 
 struct StoredBatch {

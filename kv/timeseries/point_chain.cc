@@ -39,7 +39,7 @@ enum PointFlag : uint8_t {
   kExtremesFlag = 0x80,
 };
 
-// A decoded point takes about so much memory besides its buckets.
+// A decoded point takes about this much memory besides its buckets.
 constexpr uint64_t kPointWeightBytes = 256;
 constexpr uint64_t kWeightPerLoad = 64;
 // The head of a chain, or all that a point has besides its counts, is no longer.

@@ -54,8 +54,9 @@ bool Falls(const std::optional<TotalPoint>& from, const TotalPoint& to);
 // Returns the first point at this time or later.
 PointChain::const_iterator FirstFrom(const PointChain& chain, uint64_t time_ns);
 
-// [C-58] Returns the id of the chain that the streams of a lineage have shared. It is stored.
-inline uint64_t ChainOfLineage(uint32_t lineage) { return uint64_t{lineage} << 32; }
+// [C-58] Returns the id of the chain that the streams of a sender identity have shared. It is
+// stored.
+inline uint64_t ChainOfSender(uint32_t sender_identity) { return uint64_t{sender_identity} << 32; }
 inline bool IsSharedChain(uint64_t chain) { return static_cast<uint32_t>(chain) == 0; }
 
 struct EncodedChain {
@@ -64,7 +65,7 @@ struct EncodedChain {
 
   uint64_t stream = 0;
   uint64_t points = 0;
-  uint64_t weight = 0;     // About so much memory holds all its points.
+  uint64_t weight = 0;     // About this much memory holds all its points.
   absl::string_view body;  // The points.
   absl::string_view bytes;
 };
@@ -117,7 +118,7 @@ struct StreamGrowth {
   bool follows_pause() const { return !is_dense && point->time_ms() - since_ms > kStreamPauseMs; }
 };
 
-// Steps that span at most so much time are joined. Each step of a counter is a value of its own.
+// Steps that span at most this much time are joined. Each step of a counter is a value of its own.
 struct GrowthGrain {
   uint64_t of_counters_ms = 0;
   uint64_t of_histograms_ms = uint64_t{1} << 60;

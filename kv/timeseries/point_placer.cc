@@ -34,7 +34,7 @@ TotalPoint CopyOf(const TotalPoint& point) {
   return {point.time_ns, PointRole::kCopy, false, point.total};
 }
 
-// A restored mark may have any bytes.
+// A restored last point may have any bytes.
 std::optional<TotalPoint> PointOfLastPoint(uint64_t time_ns, absl::string_view state) {
   std::optional<TotalPoint> point(std::in_place);
   point->time_ns = time_ns;

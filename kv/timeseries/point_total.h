@@ -15,7 +15,7 @@
 
 namespace rasputin::kv {
 
-// A value counts for totals so long. Prometheus looks back 5 minutes too.
+// A value counts for totals this long. Prometheus looks back 5 minutes too.
 inline uint64_t TotalWindowMs(const CellLevels& levels) {
   return std::max<uint64_t>(5 * 60 * 1000, levels.IntervalMs(0));
 }

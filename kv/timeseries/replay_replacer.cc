@@ -160,8 +160,8 @@ const ReplayReplacer::FirstPoints& ReplayReplacer::ListFirstPoints(uint64_t from
 }
 
 uint64_t ReplayReplacer::FindSharedChain(const SavedPoint& saved) {
-  const uint32_t lineage = saved.point.total.lineage();
-  if (lineage != 0) return ChainOfLineage(lineage);
+  const uint32_t sender_identity = saved.point.total.lineage();
+  if (sender_identity != 0) return ChainOfSender(sender_identity);
   const StreamLastPoint* const own = rows_->FindLastPoint(saved.chain);
   if (own != nullptr && own->time_ns > saved.point.time_ns && !totals_->IsClosed(*own)) return 0;
   const auto& chains = ListFirstPoints(saved.point.time_ns).chains;
@@ -169,7 +169,8 @@ uint64_t ReplayReplacer::FindSharedChain(const SavedPoint& saved) {
   return found == chains.end() ? 0 : found->second;
 }
 
-// Below cluster version 11, a last point had no lineage, so nothing relates it to a renamed stream.
+// Below cluster version 11, a last point had no sender identity, so nothing relates it to a renamed
+// stream.
 bool ReplayReplacer::MayBeCountedAgain(const SavedPoint& saved,
                                        const std::vector<SavedPoint>& all) {
   const TotalPoint& point = saved.point;

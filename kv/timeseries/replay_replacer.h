@@ -33,14 +33,14 @@ class ReplayReplacer {
  private:
   // [C-57] The newest point of a chain in a saved cell. Its total names its stream as the guest.
   struct SavedPoint {
-    bool is_shared() const { return chain == ChainOfLineage(point.total.lineage()); }
+    bool is_shared() const { return chain == ChainOfSender(point.total.lineage()); }
 
     uint64_t chain = 0;
     TotalPoint point;
     uint64_t counted_ns = 0;  // The cell's plain values have counted the stream up to this time.
     std::optional<TotalPoint> first = std::nullopt;  // The first point that counts.
     uint64_t counts_from_ns = 0;                     // The time of the one before that.
-    bool has_relative = false;  // The cell counts several streams of its lineage apart.
+    bool has_relative = false;  // The cell counts several streams of its sender identity apart.
     // The rest is the plan of a fill.
     uint64_t shared = 0;  // The stream may have gone on in this chain since the loss.
     std::optional<TotalPoint> late = std::nullopt;  // `first` must count from this live point.

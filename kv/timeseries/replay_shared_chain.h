@@ -1,4 +1,5 @@
-// Reads the end of the chain that the streams of one lineage share, and dissolves it [C-58].
+// Reads the end of the chain that the streams of one sender identity share, and dissolves
+// it [C-58].
 //
 // It changes cells only through the placer, and leaves the last points to its caller. Only commands
 // without `by_identity` and fills need it, so what it writes must never change. The class is
@@ -51,7 +52,8 @@ class ReplaySharedChain {
   // Moves the points to the chains of their streams. Returns nothing if a cell lacks the room. The
   // placer's changes must then be discarded.
   std::optional<Dissolved> Dissolve(FindLastPoint find_last_point) const;
-  // Works like Dissolve, but changes only marks. Returns nothing if any step would stay wrong.
+  // Works like Dissolve, but changes only last points. Returns nothing if any step would stay
+  // wrong.
   std::optional<Dissolved> DissolveLastPoints(FindLastPoint find_last_point) const;
 
  private:

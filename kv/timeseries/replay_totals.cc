@@ -17,8 +17,8 @@ namespace {
 
 // The times of the things in one scrape differ by less.
 constexpr uint64_t kOneScrapeNs = 5 * kPointNsPerMs;
-// A command that has read so many points, in some tenths of a second, leaves further chains to the
-// senders' next exports.
+// A command that has read this many points, in some tenths of a second, leaves further chains to
+// the senders' next exports.
 constexpr size_t kDissolvingWorkMax = 20'000;
 
 bool LosesValuesIfFirst(const storage::v1::RecordedCell& cell,
@@ -37,7 +37,7 @@ bool ReplayTotals::Record(CellPlace place, const storage::v1::RecordedCell& cell
 
 bool ReplayTotals::HasSharedChain(const storage::v1::RecordedCell& cell) {
   return DecodeTotal(cell.total(), &total_) && total_.lineage() != 0 &&
-         rows_->FindLastPoint(ChainOfLineage(total_.lineage())) != nullptr;
+         rows_->FindLastPoint(ChainOfSender(total_.lineage())) != nullptr;
 }
 
 bool ReplayTotals::IsClosed(const StreamLastPoint& last_point) {
@@ -47,7 +47,7 @@ bool ReplayTotals::IsClosed(const StreamLastPoint& last_point) {
 std::optional<uint64_t> ReplayTotals::ChooseChain(const TotalPoint& point,
                                                   const storage::v1::RecordedCell& cell) {
   const uint64_t stream = point.total.guest();
-  const uint64_t shared = ChainOfLineage(point.total.lineage());
+  const uint64_t shared = ChainOfSender(point.total.lineage());
   if (shared == 0) return stream;
   const bool is_one_of_many = !cell.is_of_sdk() && IsOneOfMany(point);
   const StreamLastPoint* const newest = rows_->FindLastPoint(shared);
@@ -84,27 +84,27 @@ std::optional<uint64_t> ReplayTotals::ChooseChain(const TotalPoint& point,
 // A stream from below cluster version 14 keeps its own chain until a relative continues it.
 std::optional<uint64_t> ReplayTotals::ChooseFirstChain(const TotalPoint& point) {
   const uint64_t stream = point.total.guest();
-  const uint32_t lineage = point.total.lineage();
+  const uint32_t sender_identity = point.total.lineage();
   const StreamLastPoint* const own = rows_->FindLastPoint(stream);
   const bool is_known = own != nullptr;
   if (is_known && !IsClosed(*own)) return stream;
   storage::v1::RunningTotal other;
-  const std::optional<StreamLastPoint> relative = FindRelative(stream, lineage, &other);
-  if (!relative.has_value()) return is_known ? stream : ChainOfLineage(lineage);
+  const std::optional<StreamLastPoint> relative = FindRelative(stream, sender_identity, &other);
+  if (!relative.has_value()) return is_known ? stream : ChainOfSender(sender_identity);
   if (point.time_ns <= relative->time_ns) {
     const bool may_be_counted = point.time_ns < relative->time_ns && CanFollow(other, point.total);
     return is_known || may_be_counted ? std::nullopt : std::optional(stream);
   }
   if (!CanFollow(point.total, other)) return stream;
   other.set_guest(relative->stream);
-  rows_->SetLastPoint(nullptr, ChainOfLineage(lineage), relative->time_ns,
+  rows_->SetLastPoint(nullptr, ChainOfSender(sender_identity), relative->time_ns,
                       other.SerializeAsString());
-  return ChainOfLineage(lineage);
+  return ChainOfSender(sender_identity);
 }
 
 // The points that have stayed in the shared chain have counted all growth between them.
 std::optional<uint64_t> ReplayTotals::ChooseBesideClosed(const TotalPoint& point) {
-  const uint64_t shared = ChainOfLineage(point.total.lineage());
+  const uint64_t shared = ChainOfSender(point.total.lineage());
   const PointPlacer::Neighbours around = rows_->Placer().FindNext(shared, point.time_ns);
   const std::optional<TotalPoint>& next = around.same.has_value() ? around.same : around.after;
   if (!next.has_value() || !next->counts()) return point.total.guest();
@@ -133,7 +133,7 @@ bool ReplayTotals::Doubt(const TotalPoint& point, const StreamLastPoint& newest)
 std::optional<uint64_t> ReplayTotals::GoApart(const TotalPoint& point, uint64_t closed_ns,
                                               uint32_t place) {
   const uint64_t stream = point.total.guest();
-  const uint64_t shared = ChainOfLineage(point.total.lineage());
+  const uint64_t shared = ChainOfSender(point.total.lineage());
   const StreamLastPoint* const own = rows_->FindLastPoint(stream);
   if (own != nullptr && own->time_ns < point.time_ns && IsClosed(*own)) {
     const std::optional<TotalPoint> next = rows_->Placer().FindNext(shared, own->time_ns + 1).after;
@@ -317,12 +317,12 @@ bool ReplayTotals::CountPoint(CellPlace place, const storage::v1::RecordedCell& 
   return true;
 }
 
-std::optional<StreamLastPoint> ReplayTotals::FindRelative(uint64_t stream, uint32_t lineage,
+std::optional<StreamLastPoint> ReplayTotals::FindRelative(uint64_t stream, uint32_t sender_identity,
                                                           storage::v1::RunningTotal* total) {
   return rows_->SearchLastPoints(
       [&](const StreamLastPoint& last_point) {
         return last_point.stream != stream && DecodeTotal(last_point.total, total) &&
-               total->lineage() == lineage && !total->is_superseded();
+               total->lineage() == sender_identity && !total->is_superseded();
       },
       kRelativeRowsMax);
 }

@@ -58,8 +58,9 @@ class ReplayTotals {
   // names its stream as the guest.
   std::optional<uint64_t> ChooseChain(const TotalPoint& point,
                                       const storage::v1::RecordedCell& cell);
-  // These work like ChooseChain. The first is for a lineage without a shared chain, the second for
-  // one whose chain is dissolved, and the third for a point from before the end of that chain.
+  // These work like ChooseChain. The first is for a sender identity without a shared chain, the
+  // second for one whose chain is dissolved, and the third for a point from before the end of that
+  // chain.
   std::optional<uint64_t> ChooseFirstChain(const TotalPoint& point);
   std::optional<uint64_t> GoApart(const TotalPoint& point, uint64_t closed_ns, uint32_t place);
   std::optional<uint64_t> ChooseBesideClosed(const TotalPoint& point);
@@ -69,13 +70,15 @@ class ReplayTotals {
   bool Doubt(const TotalPoint& point, const StreamLastPoint& newest);
   // Takes a new point of a shared chain. Each stream but that of the newest point has a last point.
   void NoteGuests(uint64_t chain, uint64_t time_ns, const std::string& total);
-  // Returns whether the command has had a point of another stream of this lineage and moment.
+  // Returns whether the command has had a point of another stream of this sender identity and
+  // moment.
   bool IsOneOfMany(const TotalPoint& point);
 
   // [C-21] Counts the point without keeping it. Returns false if its stream has a newer one.
   bool CountPoint(CellPlace place, const storage::v1::RecordedCell& point, bool may_continue);
-  // Returns the last point of another stream with this lineage, and sets `total` to its own.
-  std::optional<StreamLastPoint> FindRelative(uint64_t stream, uint32_t lineage,
+  // Returns the last point of another stream with this sender identity, and sets `total` to its
+  // own.
+  std::optional<StreamLastPoint> FindRelative(uint64_t stream, uint32_t sender_identity,
                                               storage::v1::RunningTotal* total);
   // Takes a point, decoded in `total_`, whose stream is new or superseded. Returns false, and does
   // nothing, unless it continues another stream or is continued by one.
@@ -86,7 +89,8 @@ class ReplayTotals {
   api::Histogram scratch_;
   storage::v1::RunningTotal total_;
   storage::v1::RunningTotal total_before_;
-  // These are the lineage, the series, the time and the stream of each point of the command.
+  // These are the sender identity, the series, the time and the stream of each point of the
+  // command.
   std::set<std::tuple<uint32_t, absl::string_view, uint64_t, uint64_t>> offered_;
   size_t dissolving_work_ = 0;
 };

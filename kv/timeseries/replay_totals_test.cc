@@ -1,4 +1,5 @@
-// Checks that the streams of one lineage count either as one sender, or each on its own [C-58].
+// Checks that the streams of one sender identity count either as one sender, or each on its
+// own [C-58].
 
 #include "kv/timeseries/replay_totals.h"
 
@@ -75,7 +76,7 @@ class SharedChainTest : public testing::Test {
     for (const Sent& one : points) {
       storage::v1::RunningTotal total;
       total.set_sum(one.total);
-      total.set_lineage(kLineage);
+      total.set_lineage(kSenderIdentity);
       if (is_histogram_) {
         total.set_shape(storage::v1::RunningTotal::SHAPE_EXPLICIT);
         total.set_count(static_cast<uint64_t>(one.total));
@@ -227,7 +228,7 @@ class SharedChainTest : public testing::Test {
   }
 
   static constexpr uint64_t kStartMs = 1'700'000'040'000;
-  static constexpr uint32_t kLineage = 5;
+  static constexpr uint32_t kSenderIdentity = 5;
   const std::string series_{"hits\0\1\0\1", 8};
   MemoryEngine engine_;
   IndexedBatch batch_{&engine_};

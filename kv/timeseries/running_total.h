@@ -18,7 +18,7 @@ namespace rasputin::kv {
 bool IsPossible(const storage::v1::RunningTotal& total);
 // Checks only the sum and the extremes.
 bool HasPossibleSummary(const storage::v1::RunningTotal& total);
-// Returns false unless the bytes are a possible total. A restored mark may have any bytes.
+// Returns false unless the bytes are a possible total. A restored last point may have any bytes.
 bool DecodeTotal(absl::string_view bytes, storage::v1::RunningTotal* total);
 
 // Joins exponential buckets, if `scale` is lower than that of the total.

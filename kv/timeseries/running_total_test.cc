@@ -157,7 +157,7 @@ class CumulativeTest : public testing::TestWithParam<bool> {
   }
 
   void Send(uint64_t stream, uint64_t second, double value, bool may_be_counted = false) {
-    const auto total = TotalOf(absl::StrCat("sum: ", value, " lineage: ", lineage_));
+    const auto total = TotalOf(absl::StrCat("sum: ", value, " lineage: ", sender_identity_));
     const bool is_overtaken = second < newest_second_;
     newest_second_ = std::max(newest_second_, second);
     const CellFate fate = Offer(stream, second * 1000, total, may_be_counted);
@@ -165,11 +165,11 @@ class CumulativeTest : public testing::TestWithParam<bool> {
                 (fate == CellFate::kLeftOut && is_overtaken && !keeps_points_));
   }
 
-  // All such streams have one lineage.
+  // All such streams have one sender identity.
   void SendRelated(uint64_t stream, uint64_t second, double value) {
-    lineage_ = 5;
+    sender_identity_ = 5;
     Send(stream, second, value);
-    lineage_ = 0;
+    sender_identity_ = 0;
   }
 
   // Writes saved cells of the first level beside live senders. Returns how many were taken.
@@ -257,7 +257,7 @@ class CumulativeTest : public testing::TestWithParam<bool> {
   RangeScope scope_{/*range_id=*/5, /*collection_id=*/11};
   storage::v1::RecordCommand command_;
   uint64_t now_ms_ = kStartMs;
-  uint32_t lineage_ = 0;
+  uint32_t sender_identity_ = 0;
   size_t baselines_ = 0;
   uint64_t newest_second_ = 0;
   bool keeps_points_ = GetParam();
@@ -350,7 +350,7 @@ TEST_P(CumulativeTest, OnlyAFirstTotalWhoseValuesAreNotCountedIsReported) {
   Send(2, 1, 0, /*may_be_counted=*/true);
   Send(2, 2, 3, /*may_be_counted=*/true);
   EXPECT_EQ(baselines_, 0u);
-  lineage_ = 5;
+  sender_identity_ = 5;
   for (const uint64_t second : {3, 3, 4}) Send(3, second, second, /*may_be_counted=*/true);
   Send(4, 5, 5, /*may_be_counted=*/true);  // It continues its relative.
   EXPECT_EQ(baselines_, 1u);
@@ -583,16 +583,17 @@ TEST_P(KeptPointsTest, AFilledStreamOfAnOlderVersionJoinsTheChainInWhichItHasGon
 }
 
 TEST_P(KeptPointsTest, AFillFindsTheLiveChainAmongManyStreams) {
-  // A stream of cluster version 10 has no lineage. The live chain's id sorts behind all others.
-  for (const uint32_t saved_lineage : {0, 5}) {
-    scope_ = {/*range_id=*/20 + saved_lineage, /*collection_id=*/20 + saved_lineage};
+  // A stream of cluster version 10 has no sender identity. The live chain's id sorts behind all
+  // others.
+  for (const uint32_t saved_identity : {0, 5}) {
+    scope_ = {/*range_id=*/20 + saved_identity, /*collection_id=*/20 + saved_identity};
     keeps_points_ = false;
     for (uint64_t stream = 100; stream < 200; ++stream) Send(stream, 1, 100);
-    lineage_ = saved_lineage;
+    sender_identity_ = saved_identity;
     Send(7, 2, 20);
     const auto saved = CellRows();
     keeps_points_ = true;
-    scope_ = {/*range_id=*/30 + saved_lineage, /*collection_id=*/30 + saved_lineage};
+    scope_ = {/*range_id=*/30 + saved_identity, /*collection_id=*/30 + saved_identity};
     SendRelated(7, 5, 50);
     EXPECT_EQ(WriteBack(saved, /*fills=*/true), saved.size());
     SendRelated(7, 6, 60);
@@ -602,7 +603,7 @@ TEST_P(KeptPointsTest, AFillFindsTheLiveChainAmongManyStreams) {
 
 TEST_P(KeptPointsTest, AFillLinksNoStreamToAnotherProcessOfItsLineage) {
   keeps_points_ = false;
-  lineage_ = 5;
+  sender_identity_ = 5;
   for (uint64_t second = 1; second <= 3; second += 2) {
     Send(4, second, 1000 + second, /*may_be_counted=*/true);
     Send(2, second + 1, 10 + second, /*may_be_counted=*/true);

@@ -183,7 +183,8 @@ void SelectedSeries::DropLastPoints(absl::string_view histogram) {
       batch_->Delete(DataKey(scope_.collection_id, StreamKey(series_, last_point.stream)));
     }
   }
-  // A full cell has forgotten marks. Their rows are searched from a place that differs each time.
+  // A full cell has forgotten last points. Their rows are searched from a place that differs each
+  // time.
   if (histogram.size() + api::kLastPointStateBytesMax > api::kLastPointsBytesMax)
     DropStreams(version_ * 0x9e3779b97f4a7c15, kSweptStreamsMax, /*only_expired=*/true);
 }

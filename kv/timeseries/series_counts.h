@@ -24,7 +24,8 @@
 
 namespace rasputin::kv {
 
-// A series is live for so long after its last value. The last points of a deleted one stay as long.
+// A series is live for this long after its last value. The last points of a deleted one stay as
+// long.
 inline constexpr uint64_t kSeriesLiveMs = uint64_t{24} * 3600 * 1000;
 // A range counts the series of this many metrics. A further one replaces the smallest.
 inline constexpr size_t kCountedMetricsMax = 64;

@@ -23,7 +23,7 @@
 namespace rasputin::kv {
 namespace {
 
-// In the budget of a deletion, so many bytes weigh as much as a further row.
+// In the budget of a deletion, this many bytes weigh as much as a further row.
 constexpr size_t kErasedBytesPerRow = 4096;
 
 // After the first error it changes nothing, and Finish returns that error.

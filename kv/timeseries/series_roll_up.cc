@@ -25,7 +25,7 @@ namespace {
 
 using storage::v1::RollUpResult;
 
-// In the budget of a roll-up, so many bytes weigh as much as a further row.
+// In the budget of a roll-up, this many bytes weigh as much as a further row.
 constexpr size_t kBytesPerRow = 4096;
 
 }  // namespace

@@ -121,7 +121,7 @@ class SeriesWalk {
   Visitor* visitor_ = nullptr;
   PieceOverlay overlay_;
   std::optional<LabelIndexReader> index_;
-  uint32_t refusals_ = 0;  // The filter has refused so many series.
+  uint32_t refusals_ = 0;  // The filter has refused this many series.
 
   std::string last_key_;  // The last row that was visited, or else the start.
   std::string series_;    // Its series.

@@ -17,7 +17,7 @@ namespace {
 using storage::v1::RecordedCell;
 using storage::v1::RunningTotal;
 
-// Only commands without `by_identity` store a lineage, or supersede a total.
+// Only commands without `by_identity` store a sender identity, or supersede a total.
 bool IsOfOlderCommand(const RunningTotal& total) {
   return total.lineage() != 0 || total.is_superseded();
 }
@@ -70,7 +70,7 @@ bool TotalRecorder::WasParted(const RecordedCell& cell) {
   if (cell.former_stream() == 0 || !rows_->exists() ||
       rows_->FindLastPoint(cell.stream()) != nullptr)
     return false;
-  const StreamLastPoint* const shared = rows_->FindLastPoint(ChainOfLineage(cell.lineage()));
+  const StreamLastPoint* const shared = rows_->FindLastPoint(ChainOfSender(cell.lineage()));
   RunningTotal total;
   return shared != nullptr && DecodeTotal(shared->total, &total) && total.is_superseded();
 }
@@ -115,7 +115,7 @@ std::optional<TotalRecorder::Past> TotalRecorder::FindPast(
   std::optional<Past> past;
   if (before.has_value()) past = {cell.stream(), *before, !before->total.is_superseded()};
   const uint64_t former = cell.former_stream() == 0 ? cell.stream() : cell.former_stream();
-  for (const uint64_t chain : {former, ChainOfLineage(cell.lineage())}) {
+  for (const uint64_t chain : {former, ChainOfSender(cell.lineage())}) {
     const StreamLastPoint* const last_point = rows_->FindLastPoint(chain);
     if (last_point == nullptr) continue;
     Past one{chain, {last_point->time_ns, PointRole::kCopy, false, {}}};

@@ -19,7 +19,7 @@
 
 namespace rasputin::kv {
 
-// A fall becomes a new baseline once only lower totals have come for so long.
+// A fall becomes a new baseline once only lower totals have come for this long.
 inline constexpr uint64_t kLastingFallMs = 5 * 60 * 1000;
 
 class TotalRecorder {

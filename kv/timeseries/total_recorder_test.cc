@@ -84,9 +84,9 @@ class DeclaredTest : public testing::TestWithParam<bool> {
     cell.set_may_be_counted(!is_young_);
     cell.set_is_of_sdk(true);
     if (release_ != Release::k060) {
-      total.set_lineage(lineage_);
+      total.set_lineage(sender_identity_);
     } else {
-      cell.set_lineage(lineage_);
+      cell.set_lineage(sender_identity_);
       if (has_instance_id_) cell.set_former_stream(one.resource);
       if (has_instance_id_) cell.set_stream(100);
     }
@@ -237,7 +237,7 @@ class DeclaredTest : public testing::TestWithParam<bool> {
   std::mt19937 random_;
   uint64_t now_ms_ = kStartMs;
   Release release_ = Release::k060;
-  uint32_t lineage_ = 5;
+  uint32_t sender_identity_ = 5;
   bool is_young_ = true;
   bool has_instance_id_ = false;
   int baselines_ = 0;
@@ -363,13 +363,13 @@ TEST_P(DeclaredTest, AFallOutlastsADeletionAndGoesWithItsSeries) {
 }
 
 TEST_P(DeclaredTest, WithoutAStartTimeAFallIsAResetUnlessItComesLate) {
-  lineage_ = 0;
+  sender_identity_ = 0;
   EXPECT_EQ(Send({{10, 100}, {20, 5}, {20, 4}, {40, 50}, {30, 1}}), "....x");
   EXPECT_EQ(Sum(), 150);
 }
 
 TEST_P(DeclaredTest, ANativeHistogramMayBringAResetLate) {
-  lineage_ = 0;
+  sender_identity_ = 0;
   extras_.set_native("layout");
   EXPECT_EQ(Send({{10, 100}, {30, 150}, {20, 5}, {20, 6}}), "....");
   EXPECT_EQ(Sum(), 250);
@@ -557,9 +557,9 @@ TEST_P(DeclaredTest, ANodeThatHasMissedTheUpgradeCountsNothingTwice) {
       RollUp();
       release_ = Release::k050;
       EXPECT_EQ(Send({{30, 300}}), "x");
-      lineage_ = 0;
+      sender_identity_ = 0;
       EXPECT_EQ(Send({{30, 7, 9}}), ".");
-      lineage_ = 5;
+      sender_identity_ = 5;
       release_ = Release::k060;
       Send({{40, 400}});
       EXPECT_EQ(Sum(), 407);

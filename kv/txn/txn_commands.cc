@@ -102,7 +102,7 @@ Claims ClaimsOfCommit(const Transaction& transaction, const std::optional<Reques
 
 bool HasLocks(const RangeScope& scope) { return scope.locks != nullptr && !scope.locks->empty(); }
 
-// Returns a lock of another attempt that holds up a claim on these user's keys, or null.
+// Returns a lock of another attempt that blocks a claim on these user's keys, or null.
 const Lock* BlockerOf(const LockTable& locks, LockKind kind, absl::string_view key,
                       absl::string_view end, uint64_t version, const AttemptId& except) {
   if (kind == LockKind::kWrite) return locks.BlocksWrite(key, except);

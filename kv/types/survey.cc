@@ -48,7 +48,7 @@ absl::StatusOr<uint64_t> CountLogRow(const RowSlice& row) {
   return own + head->end().size_bytes() - head->oldest().size_bytes();
 }
 
-// The pieces of an object that has ended stay for its readers, and no user can delete them.
+// The chunks of an object that has ended stay for its readers, and no user can delete them.
 absl::Status CountEndedObject(const RowSlice& row, uint64_t now,
                               storage::v1::SurveyResult* result) {
   const absl::string_view position =

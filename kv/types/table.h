@@ -21,7 +21,7 @@ struct TypeEntry {
   const char* name;
   // The descriptors of ranges name their type only if it has items.
   Keys keys;
-  // By default its ranges split at so many times the store's size threshold. Bytes in blob files
+  // By default its ranges split at this many times the store's size threshold. Bytes in blob files
   // are not compacted, so larger ranges cost no more.
   uint64_t split_size_factor;
   const CollectionType& (*get)();

@@ -11,6 +11,7 @@
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
+#include "api/text/reason.h"
 #include "kv/format/key.h"
 #include "kv/format/range_row_kind.h"
 #include "kv/range_state/range_rows.h"
@@ -29,7 +30,7 @@ constexpr size_t kFileHeadBytes = 1 + 2 * sizeof(uint64_t);
 constexpr size_t kDoubtBytes = 5 * sizeof(uint64_t);
 constexpr consensus::Duration kSettlePeriod = std::chrono::milliseconds(100);
 
-// The last early command of one store that a range has applied.
+// The last leader-only command of one store that a range has applied.
 struct Survivor {
   Term term;
   uint64_t writes = 0;
@@ -47,7 +48,7 @@ uint64_t TakeNumber(absl::string_view* in) {
 }
 
 std::string SurvivorKey(RangeId range, StoreId store) {
-  std::string key = kv::RangeRowKey(range.value(), kv::kEarlyWritesRow);
+  std::string key = kv::RangeRowKey(range.value(), kv::kLeaderOnlyWritesRow);
   kv::AppendFixed64(store.value(), &key);
   return key;
 }
@@ -158,7 +159,8 @@ absl::Status LeaderOnlyLedger::Run(Instant now) {
   return absl::OkStatus();
 }
 
-// A new early command would replace the row that a doubt in memory or in the file still needs.
+// A new leader-only command would replace the row that a doubt in memory or in the file still
+// needs.
 bool LeaderOnlyLedger::Admits(RangeId range, uint64_t bytes) const {
   return !stopping_ && saved_ && doubts_.count(range) == 0 &&
          counters_.window_bytes + bytes <= limits_.bytes;
@@ -170,7 +172,7 @@ absl::Status LeaderOnlyLedger::Load() {
   absl::string_view in = absl::ClippedSubstr(*file, kFileChecksumBytes);
   if (in.size() % kDoubtBytes != kFileHeadBytes || in[0] != kFormat ||
       FileChecksum(in) != file->substr(0, kFileChecksumBytes)) {
-    return absl::DataLossError(absl::StrCat("log/", kFile, " is damaged"));
+    return absl::DataLossError(api::PhraseOf(api::Reason::kLedgerDamaged));
   }
   in.remove_prefix(1);
   counters_.lost = TakeNumber(&in);

@@ -1,7 +1,7 @@
 // Counts the leader-only writes of a store, and finds out which of them were lost (see README.md).
 //
 // The ledger keeps the doubts and the totals in a file, which it writes only when they change. It
-// does not decide which writes are early (leader_only_window.h). It is not thread-safe.
+// does not decide which writes are leader-only (leader_only_window.h). It is not thread-safe.
 
 #ifndef RASPUTIN_RANGE_ASYNC_LEADER_ONLY_LEDGER_H_
 #define RASPUTIN_RANGE_ASYNC_LEADER_ONLY_LEDGER_H_
@@ -21,12 +21,14 @@ namespace rasputin::range {
 // The leader-only writes of a leadership that ended before all of them were applied.
 struct LeaderOnlyDoubt {
   consensus::Term term;
-  uint64_t promised = 0;      // This many writes of the term may have been answered early.
-  uint64_t safe = 0;          // The first so many are known to be committed.
+  // This many writes of the term may have been acknowledged by the leader alone.
+  uint64_t promised = 0;
+  uint64_t safe = 0;          // The first this many are known to be committed.
   uint64_t last_version = 0;  // None has a higher version.
 };
 
-// Notes in the range's rows that an early command of this term is applied. Every replica calls it.
+// Notes in the range's rows that a leader-only command of this term is applied. Every replica calls
+// it.
 void RecordLeaderOnlyWrites(RangeId range, consensus::Term term, const kv::Command& command,
                             kv::IndexedBatch* batch);
 
@@ -54,9 +56,9 @@ class LeaderOnlyLedger {
   absl::Status Run(consensus::Instant now);
   consensus::Instant NextDeadline() const { return due_; }
 
-  // From now on no write becomes an early one.
+  // From now on no write becomes a leader-only one.
   void BeginShutdown() { stopping_ = true; }
-  // Returns whether the store has room for another early command of the range [C-17].
+  // Returns whether the store has room for another leader-only command of the range [C-17].
   bool Admits(RangeId range, uint64_t bytes) const;
   const Limits& limits() const { return limits_; }
   // The windows keep `answered`, `waited` and `window_bytes`. Nobody keeps `window_since`.

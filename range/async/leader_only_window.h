@@ -1,4 +1,4 @@
-// Decides which commands of one leadership are early, and holds them until they are applied.
+// Decides which commands of one leadership are leader-only, and holds them until they are applied.
 //
 // The window must see every command that the leader proposes. It judges the entries that are not
 // applied yet [C-16] and the limits [C-17]. The replica judges the applied state and the lease. The
@@ -37,18 +37,19 @@ class LeaderOnlyWindow {
       : range_(range), term_(term), ledger_(ledger), applied_(applied) {}
 
   consensus::Term term() const { return term_; }
-  // Returns when the oldest early command that is not applied was proposed, or Instant::max().
+  // Returns when the oldest leader-only command that is not applied was proposed, or
+  // Instant::max().
   Instant since() const { return open_.empty() ? Instant::max() : open_.front().proposed; }
 
-  // Returns whether a command that follows the entry `last` may be early.
+  // Returns whether a command that follows the entry `last` may be leader-only.
   bool Admits(Instant now, Index last, const kv::Command& command,
               const kv::LeaderOnlyAck& answer) const;
-  // Writes the counts into a command. It becomes an early one with `writes`, unless that is 0.
+  // Writes the counts into a command. It becomes a leader-only one with `writes`, unless that is 0.
   void Mark(uint64_t writes, kv::Command* command) const;
-  // `answer` is that of the command's type, if it gave one. An early command has one.
+  // `answer` is that of the command's type, if it gave one. A leader-only command has one.
   void OnProposed(Instant now, Index index, const kv::Command& command,
                   std::optional<kv::LeaderOnlyAck> answer);
-  // Gives out the responses of the early commands in (committed, durable], once and in order.
+  // Gives out the responses of the leader-only commands in (committed, durable], once and in order.
   void Answer(Instant now, Index committed, Index durable,
               absl::FunctionRef<void(Index, std::string response)> give);
   void OnApplied(Index applied);
@@ -82,9 +83,9 @@ class LeaderOnlyWindow {
   LeaderOnlyLedger* const ledger_;
   Index applied_;
   Index last_;     // The last command that the window has seen.
-  Index barrier_;  // Nothing is early until this entry is applied.
+  Index barrier_;  // Nothing is leader-only until this entry is applied.
   std::deque<Open> open_;
-  size_t passed_ = 0;  // This many of `open_` need no leader-only acknowledgement any more.
+  size_t passed_ = 0;  // This many of `open_` need no acknowledgement any more.
   // These count the leader-only writes of the term up to the last marked, answered and applied one.
   uint64_t marked_ = 0;
   uint64_t answered_ = 0;

@@ -40,8 +40,8 @@ class ChangeRing {
   void Inherit(const ChangeRing& parent, absl::string_view start);
 
   bool Covers(const kv::ChangePosition& from) const { return from.version > since_; }
-  // Adds the changes of the user keys [start, end) from a position up to `mark` to the page, and
-  // returns the position after them. It takes its work from `*steps`, but always gets on.
+  // Adds the changes of the user keys [start, end) from a position up to a checkpoint to the page,
+  // and returns the position after them. It takes its work from `*steps`, but always gets on.
   kv::ChangePosition Read(absl::string_view start, absl::string_view end,
                           const kv::ChangePosition& from, uint64_t checkpoint, kv::ChangePage* page,
                           int64_t* steps) const;

@@ -58,7 +58,7 @@ constexpr Duration kOverduePeriod = std::chrono::milliseconds(100);
 constexpr uint64_t kNoNews = ~uint64_t{0};
 
 Response HistoryGone(const kv::Outcome& refusal) {
-  Response response = Refuse(Outcome::kHistoryGone, refusal.message);
+  Response response = Refuse(Outcome::kHistoryGone, refusal.message, refusal.reason);
   std::string body;
   kv::AppendFixed64(refusal.version, &body);
   response.body = body;
@@ -486,7 +486,7 @@ absl::Status ChangeServer::Impl::ServeChanges(Waiter* waiter, Turn* turn) {
     from = std::max(from, ChangePosition{std::min(*waiter->first_news, checkpoint + 1), {}});
   }
   Unpark(waiter);
-  if (const uint64_t horizon = kv::HorizonOf(scope); from.mark() < horizon) {
+  if (const uint64_t horizon = kv::HorizonOf(scope); from.checkpoint() < horizon) {
     Finish(waiter, HistoryGone(horizon));
     return absl::OkStatus();
   }

@@ -206,7 +206,7 @@ struct Reader {
     next = {result.next_version(), result.next_key()};
   }
   void ExpectAll(Bench* bench) {
-    for (; next.mark() < bench->scope.floor; Step(bench)) {
+    for (; next.checkpoint() < bench->scope.floor; Step(bench)) {
       if (call != nullptr) bench->Await(*call);
     }
     Texts expected;

@@ -15,7 +15,7 @@ namespace {
 using consensus::Duration;
 using consensus::Instant;
 
-// A store is much worse than its peers if it takes so many times as long.
+// A store is much worse than its peers if it takes this many times as long.
 constexpr int kWorseFactor = 5;
 constexpr Duration kSlowSyncMin = std::chrono::milliseconds(50);
 constexpr double kPressureLeadMin = 0.4;

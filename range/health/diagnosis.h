@@ -25,7 +25,7 @@ struct Symptoms {
   Condition own;  // Its fitness and sickness are not used.
   std::map<consensus::StoreId, Condition> peers;
   consensus::Duration timer_jitter{};  // The store's own timers are often this late.
-  double cores = 0;                    // Its turns have lately used so much processor time.
+  double cores = 0;                    // Its turns have lately used this much processor time.
   bool fills_links = false;            // It has lately sent or received large messages.
   bool is_stalled = false;             // Its engine takes no writes.
   bool reads_are_slower = false;       // Then `own.sync` is the time of a read.

@@ -18,7 +18,7 @@ constexpr consensus::Duration kIdleMonitorInterval = std::chrono::milliseconds(5
 // The mean of the processor time rises fast, and then lasts as long as the jitter that it explains.
 constexpr double kCoresRiseSeconds = 2;
 constexpr double kCoresFallSeconds = 20;
-// JitterMeter remembers a delay for so long.
+// JitterMeter remembers a delay for this long.
 constexpr consensus::Duration kJitterRemembered = std::chrono::seconds(10);
 // From here on a leader takes no writes. Those under way still fit, so reads go on.
 constexpr double kStopPressure = 0.9;

@@ -6,29 +6,29 @@
 
 namespace rasputin::range {
 
-void AddIncarnation(uint64_t id, uint64_t first_sequence, Lineage* lineage) {
-  CHECK(id != 0 && first_sequence > lineage->sequence());
-  if (lineage->incarnations_size() >= kIncarnationsKept) {
-    lineage->mutable_incarnations()->DeleteSubrange(0, 1);
+void AddIncarnation(uint64_t id, uint64_t first_sequence, IncarnationHistory* history) {
+  CHECK(id != 0 && first_sequence > history->sequence());
+  if (history->incarnations_size() >= kIncarnationsKept) {
+    history->mutable_incarnations()->DeleteSubrange(0, 1);
   }
-  storage::v1::Incarnation* added = lineage->add_incarnations();
+  storage::v1::Incarnation* added = history->add_incarnations();
   added->set_id(id);
   added->set_first_sequence(first_sequence);
-  lineage->set_count(lineage->count() + 1);
-  lineage->set_sequence(first_sequence);
+  history->set_count(history->count() + 1);
+  history->set_sequence(first_sequence);
 }
 
-uint64_t NewestIncarnation(const Lineage& lineage) {
-  return lineage.incarnations().empty() ? 0 : lineage.incarnations().rbegin()->id();
+uint64_t NewestIncarnation(const IncarnationHistory& history) {
+  return history.incarnations().empty() ? 0 : history.incarnations().rbegin()->id();
 }
 
-bool IsWellFormed(const Lineage& lineage) {
-  return lineage.store_id() != 0 && NewestIncarnation(lineage) != 0 &&
-         lineage.incarnations_size() <= kIncarnationsKept &&
-         lineage.count() >= static_cast<uint64_t>(lineage.incarnations_size());
+bool IsWellFormed(const IncarnationHistory& history) {
+  return history.store_id() != 0 && NewestIncarnation(history) != 0 &&
+         history.incarnations_size() <= kIncarnationsKept &&
+         history.count() >= static_cast<uint64_t>(history.incarnations_size());
 }
 
-bool AreForked(const Lineage& a, const Lineage& b) {
+bool AreForked(const IncarnationHistory& a, const IncarnationHistory& b) {
   if (a.count() > b.count()) return AreForked(b, a);
   if (a.count() == 0) return false;
   const uint64_t later = b.count() - a.count();
@@ -39,7 +39,7 @@ bool AreForked(const Lineage& a, const Lineage& b) {
   return later > 0 && b.incarnations(next).first_sequence() <= a.sequence();
 }
 
-bool WentBack(const Lineage& own, const Lineage& remembered) {
+bool WentBack(const IncarnationHistory& own, const IncarnationHistory& remembered) {
   return AreForked(own, remembered) || remembered.count() > own.count() ||
          remembered.sequence() > own.sequence();
 }

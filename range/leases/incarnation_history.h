@@ -13,20 +13,20 @@
 
 namespace rasputin::range {
 
-using storage::v1::Lineage;
+using IncarnationHistory = storage::v1::Lineage;
 
 inline constexpr int kIncarnationsKept = 32;
 
-void AddIncarnation(uint64_t id, uint64_t first_sequence, Lineage* lineage);
+void AddIncarnation(uint64_t id, uint64_t first_sequence, IncarnationHistory* history);
 // Returns 0 if there is no incarnation.
-uint64_t NewestIncarnation(const Lineage& lineage);
-bool IsWellFormed(const Lineage& lineage);
+uint64_t NewestIncarnation(const IncarnationHistory& history);
+bool IsWellFormed(const IncarnationHistory& history);
 
 // Returns whether no single disk can have given both accounts. Each is well-formed or empty.
-bool AreForked(const Lineage& a, const Lineage& b);
+bool AreForked(const IncarnationHistory& a, const IncarnationHistory& b);
 // Returns whether a store with the incarnation history `own` lacks something that `remembered`
 // proves it had.
-bool WentBack(const Lineage& own, const Lineage& remembered);
+bool WentBack(const IncarnationHistory& own, const IncarnationHistory& remembered);
 
 }  // namespace rasputin::range
 

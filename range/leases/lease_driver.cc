@@ -40,10 +40,10 @@ consensus::lease::LeaseMessage WithoutSupport(consensus::lease::LeaseMessage mes
 
 LeaseDriver::LeaseDriver(const StoreOptions& options, const StoreManifest& manifest,
                          const Recovered& recovered, consensus::log::SharedLog* log,
-                         RollbackDetector* witness, const ClockReading& now)
+                         RollbackDetector* detector, const ClockReading& now)
     : self_(manifest.store_id()),
       log_(log),
-      rollback_detector_(witness),
+      rollback_detector_(detector),
       forgotten_(manifest.forgotten_store_ids().begin(), manifest.forgotten_store_ids().end()),
       vitals_(self_, options.lease_duration) {
   const consensus::lease::LeaseOptions lease =
@@ -79,9 +79,9 @@ void LeaseDriver::Step(const ClockReading& now, const consensus::lease::LeaseMes
   CollectEffects(now.boot);
 }
 
-void LeaseDriver::HearStranger(const ClockReading& now,
-                               const consensus::lease::LeaseMessage& message) {
-  rollback_detector_->HearStranger(message);
+void LeaseDriver::HearUnknownStore(const ClockReading& now,
+                                   const consensus::lease::LeaseMessage& message) {
+  rollback_detector_->HearUnknownStore(message);
   CollectEffects(now.boot);
 }
 

@@ -29,11 +29,11 @@ namespace rasputin::range {
 
 class LeaseDriver {
  public:
-  // `log` and `witness` must outlive the object. promise_duration() must be in the manifest before
+  // `log` and `detector` must outlive the object. promise_duration() must be in the manifest before
   // the first Step.
   LeaseDriver(const StoreOptions& options, const storage::v1::StoreManifest& manifest,
               const consensus::log::Recovered& recovered, consensus::log::SharedLog* log,
-              RollbackDetector* witness, const ClockReading& now);
+              RollbackDetector* detector, const ClockReading& now);
 
   // Returns P, the length of the promises that this process gives.
   consensus::Duration promise_duration() const { return promise_duration_; }
@@ -42,7 +42,7 @@ class LeaseDriver {
   void SetPeers(const std::vector<StoreId>& peers);
   void Tick(const ClockReading& now);
   void Step(const ClockReading& now, const consensus::lease::LeaseMessage& message);
-  void HearStranger(const ClockReading& now, const consensus::lease::LeaseMessage& message);
+  void HearUnknownStore(const ClockReading& now, const consensus::lease::LeaseMessage& message);
   void SetConnected(const ClockReading& now, StoreId peer, bool is_connected);
   bool OnLogDurable(const ClockReading& now, const consensus::DualInstant& started,
                     consensus::log::Lsn durable);

@@ -22,8 +22,8 @@ class LeaseDriverTest : public ReplicaBench {
     return driver.TakeOutput().send;
   }
 
-  RollbackDetector witness{options, manifest, recovered, log.get(), ports.transport, now};
-  LeaseDriver driver{options, manifest, recovered, log.get(), &witness, now};
+  RollbackDetector detector{options, manifest, recovered, log.get(), ports.transport, now};
+  LeaseDriver driver{options, manifest, recovered, log.get(), &detector, now};
 };
 
 TEST_F(LeaseDriverTest, AsksForSupportOnlyAfterItsEpochIsDurable) {

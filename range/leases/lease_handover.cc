@@ -83,7 +83,7 @@ void LeaseHandover::BeginShutdown(const ClockReading& now) {
     }
     ++rotation;
     // Leader-only writes get the time until AbdicateIfDue to reach a quorum.
-    if (!handed && replica->proposer().EarlySince() == Instant::max()) core.Abdicate(now);
+    if (!handed && replica->proposer().LeaderOnlySince() == Instant::max()) core.Abdicate(now);
     replicas_->Wake(replica.get());
   }
 }

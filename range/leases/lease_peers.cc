@@ -12,7 +12,7 @@
 namespace rasputin::range {
 namespace {
 
-constexpr std::ptrdiff_t kWitnesses = 2;
+constexpr std::ptrdiff_t kOutsidePeers = 2;
 
 }  // namespace
 
@@ -28,11 +28,11 @@ void LeasePeers::Update() {
   stores_.assign(peers.begin(), peers.end());
   const auto is_peer = [&peers](StoreId store) { return peers.contains(store); };
   if (!replicas_->all().empty() && std::none_of(remote_.begin(), remote_.end(), is_peer)) {
-    peers.insert(remote_.begin(), remote_.begin() + std::min(kWitnesses, std::ssize(remote_)));
+    peers.insert(remote_.begin(), remote_.begin() + std::min(kOutsidePeers, std::ssize(remote_)));
   }
   std::vector<StoreId> list(peers.begin(), peers.end());
-  if (with_witnesses_ == list) return;
-  with_witnesses_ = std::move(list);
+  if (with_outside_peers_ == list) return;
+  with_outside_peers_ = std::move(list);
   changed_ = true;
 }
 
@@ -44,7 +44,7 @@ void LeasePeers::SetRemoteStores(std::vector<StoreId> stores) {
 
 std::optional<std::vector<StoreId>> LeasePeers::TakeIfChanged() {
   if (!std::exchange(changed_, false)) return std::nullopt;
-  return with_witnesses_;
+  return with_outside_peers_;
 }
 
 bool LeasePeers::SharesRangeWith(StoreId store) const {

@@ -1,5 +1,5 @@
 // Tracks the stores that share a range with this one. Store leases are exchanged only with them,
-// and with two witnesses if none of them is on another node [S-13].
+// and with two stores of other nodes if it has no such peer [S-13].
 //
 // The class belongs to the event loop side of the store. It is not thread-safe.
 
@@ -24,7 +24,7 @@ class LeasePeers {
   // Names the listed stores of other nodes, in ascending order.
   void SetRemoteStores(std::vector<StoreId> stores);
   const std::vector<StoreId>& stores() const { return stores_; }
-  // Returns the sorted list, with the witnesses, if it has changed since the last call.
+  // Returns the sorted list, with those two stores, if it has changed since the last call.
   std::optional<std::vector<StoreId>> TakeIfChanged();
   // Unlike the list, this also counts members whose configuration is logged but not applied.
   bool SharesRangeWith(StoreId store) const;
@@ -34,7 +34,7 @@ class LeasePeers {
 
   std::vector<StoreId> stores_;
   std::vector<StoreId> remote_;
-  std::vector<StoreId> with_witnesses_;
+  std::vector<StoreId> with_outside_peers_;
   bool changed_ = false;
 };
 

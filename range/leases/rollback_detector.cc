@@ -9,7 +9,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "api/base/random/splitmix64.h"
-#include "range/types/rollback.h"
+#include "api/text/reason.h"
 
 namespace rasputin::range {
 namespace {
@@ -68,7 +68,7 @@ RollbackDetector::RollbackDetector(const StoreOptions& options,
 
 void RollbackDetector::Load(const consensus::log::Recovered& recovered) {
   for (const auto& [key, note] : recovered.notes) {
-    Lineage read;
+    IncarnationHistory read;
     const bool parsed = read.ParseFromString(note);
     const StoreId store(read.store_id());
     if (parsed && key == HistoryNote(store.value()) && IsWellFormed(read)) {
@@ -139,18 +139,19 @@ bool RollbackDetector::Hear(StoreId from, const Stamp& stamp) {
          std::find(views_.begin(), views_.end(), stamp.view) != views_.end();
 }
 
-void RollbackDetector::HearStranger(const consensus::lease::LeaseMessage& message) {
+void RollbackDetector::HearUnknownStore(const consensus::lease::LeaseMessage& message) {
   const std::lock_guard<std::mutex> lock(mutex_);
   storage::v1::Lineages told;
   if (message.from == self_ || forgotten_.contains(message.from.value()) ||
       !ParseIncarnationHistories(message.from, message.stamp, &told) || IsOfClones(told)) {
     return;
   }
-  for (const Lineage& lineage : told.others()) {
-    if (lineage.store_id() != self_.value() || standing_ == Standing::kWentBack) continue;
-    JudgeSelf(message.from, lineage);
+  for (const IncarnationHistory& history : told.others()) {
+    if (history.store_id() != self_.value() || standing_ == Standing::kWentBack) continue;
+    JudgeSelf(message.from, history);
     if (standing_ == Standing::kWentBack)
-      verdict_ = absl::DataLossError(absl::StrCat(verdict_.message(), "; ", kMayHaveServed));
+      verdict_ = absl::DataLossError(
+          absl::StrCat(verdict_.message(), "; ", api::PhraseOf(api::Reason::kMayHaveServed)));
   }
 }
 
@@ -159,9 +160,9 @@ void RollbackDetector::OnDisconnected(StoreId peer) {
   contacts_[peer].fell_back = true;
 }
 
-bool RollbackDetector::IsForked(const Lineage& lineage) const {
-  const auto known = known_.find(StoreId(lineage.store_id()));
-  return known != known_.end() && AreForked(known->second, lineage);
+bool RollbackDetector::IsForked(const IncarnationHistory& history) const {
+  const auto known = known_.find(StoreId(history.store_id()));
+  return known != known_.end() && AreForked(known->second, history);
 }
 
 // [S-14] A clone that has run elsewhere remembers clones of the others, which prove nothing.
@@ -169,7 +170,7 @@ bool RollbackDetector::IsOfClones(const storage::v1::Lineages& told) const {
   if (known_.contains(StoreId(told.own().store_id()))) return IsForked(told.own());
   // A store that has joined the clones has no past here, but knows only them.
   return std::any_of(told.others().begin(), told.others().end(),
-                     [this](const Lineage& lineage) { return IsForked(lineage); });
+                     [this](const IncarnationHistory& history) { return IsForked(history); });
 }
 
 void RollbackDetector::Compare(StoreId from, const Stamp& stamp, Contact* contact) {
@@ -177,7 +178,7 @@ void RollbackDetector::Compare(StoreId from, const Stamp& stamp, Contact* contac
   if (from == self_ || !ParseIncarnationHistories(from, stamp, &told)) return;
   if (IsOfClones(told)) {
     contact->forked = from;
-    // A starting store cannot tell which of the two is the copy, so it waits for other witnesses.
+    // A starting store cannot tell which of the two is the copy, so it waits for other peers.
     const auto confirms = [this](StoreId peer) {
       const Contact& other = contacts_[peer];
       return other.has_answered && other.view != 0 && !other.forked.IsSet();
@@ -185,54 +186,55 @@ void RollbackDetector::Compare(StoreId from, const Stamp& stamp, Contact* contac
     if (!peers_.empty() &&
         2 * std::count_if(peers_.begin(), peers_.end(), confirms) >= std::ssize(peers_))
       return;
-    for (const Lineage& lineage : told.others()) {
-      if (lineage.store_id() == self_.value() && AreForked(own_, lineage))
+    for (const IncarnationHistory& history : told.others()) {
+      if (history.store_id() == self_.value() && AreForked(own_, history))
         probation_left_ = std::max(probation_left_, lease_duration_ * 4 / 5);
     }
     return;
   }
   contact->forked = StoreId();
-  const auto compare = [&](const Lineage& lineage) {
-    const StoreId store(lineage.store_id());
-    if (store == self_) return JudgeSelf(from, lineage);
-    if (IsForked(lineage)) contact->forked = store;
+  const auto compare = [&](const IncarnationHistory& history) {
+    const StoreId store(history.store_id());
+    if (store == self_) return JudgeSelf(from, history);
+    if (IsForked(history)) contact->forked = store;
   };
-  for (const Lineage& lineage : told.others()) compare(lineage);
+  for (const IncarnationHistory& history : told.others()) compare(history);
   compare(told.own());
   if (told.echo() == incarnation_) contact->has_answered = true;
   ReviewProbation();
   if (contact->forked.IsSet() || standing_ == Standing::kWentBack || !IsStamping()) return;
-  for (const Lineage& lineage : told.others()) Learn(lineage);
+  for (const IncarnationHistory& history : told.others()) Learn(history);
   if (stamp.view == 0) return;
   Learn(told.own());
   contact->checked_view = stamp.view;
 }
 
-void RollbackDetector::JudgeSelf(StoreId from, const Lineage& remembered) {
+void RollbackDetector::JudgeSelf(StoreId from, const IncarnationHistory& remembered) {
   if (own_.count() > 0) own_.set_sequence(log_->DurableSequence());
   if (standing_ == Standing::kWentBack || !WentBack(own_, remembered)) return;
   standing_ = Standing::kWentBack;
   verdict_ = absl::DataLossError(absl::StrCat(
-      "store ", self_.value(), " ", kWentBack, ": store ", from.value(),
-      " has seen it reach record ", remembered.sequence(), " of incarnation ", remembered.count(),
+      "store ", self_.value(), " ", api::PhraseOf(api::Reason::kRolledBack), ": store ",
+      from.value(), " has seen it reach record ", remembered.sequence(), " of incarnation ",
+      remembered.count(),
       ", which this directory never did; it is an older copy, a copy of it has run elsewhere, or "
       "its disk has lost synced writes"));
 }
 
 // The note precedes in the log all that the new incarnation causes here.
-void RollbackDetector::Learn(const Lineage& lineage) {
-  const StoreId store(lineage.store_id());
+void RollbackDetector::Learn(const IncarnationHistory& history) {
+  const StoreId store(history.store_id());
   if (store == self_) return;
-  Lineage& known = known_[store];
-  if (lineage.count() == known.count()) Raise(lineage.sequence(), &known);
-  if (lineage.count() <= known.count()) return;
-  known = lineage;
+  IncarnationHistory& known = known_[store];
+  if (history.count() == known.count()) Raise(history.sequence(), &known);
+  if (history.count() <= known.count()) return;
+  known = history;
   log_->AppendNote(HistoryNote(store.value()), known.SerializeAsString());
   log_->AppendDiskProbe();
   UpdateView();
 }
 
-void RollbackDetector::Raise(uint64_t sequence, Lineage* known) {
+void RollbackDetector::Raise(uint64_t sequence, IncarnationHistory* known) {
   if (sequence <= known->sequence()) return;
   known->set_sequence(sequence);
   unsaved_.insert(StoreId(known->store_id()));
@@ -274,12 +276,12 @@ Stamp RollbackDetector::MakeStamp() const {
 absl::Cord RollbackDetector::HistoriesFor(StoreId to) {
   const Contact& contact = contacts_[to];
   if (contact.view == views_.front() && !contact.fell_back) return absl::Cord();
-  storage::v1::Lineages lineages;
+  storage::v1::Lineages histories;
   own_.set_sequence(log_->DurableSequence());
-  *lineages.mutable_own() = own_;
-  for (const auto& [store, known] : known_) *lineages.add_others() = known;
-  lineages.set_echo(contact.incarnation);
-  return absl::Cord(lineages.SerializeAsString());
+  *histories.mutable_own() = own_;
+  for (const auto& [store, known] : known_) *histories.add_others() = known;
+  histories.set_echo(contact.incarnation);
+  return absl::Cord(histories.SerializeAsString());
 }
 
 void RollbackDetector::SetPeers(const std::vector<StoreId>& peers) {
@@ -335,7 +337,7 @@ bool RollbackDetector::Save() {
 bool RollbackDetector::SaveLocked() {
   if (unsaved_.empty()) return false;
   for (const StoreId store : std::exchange(unsaved_, {})) {
-    Lineage note;
+    IncarnationHistory note;
     note.set_store_id(store.value());
     note.set_sequence(known_.at(store).sequence());
     log_->AppendNote(SequenceNote(store.value()), note.SerializeAsString());
@@ -349,7 +351,8 @@ std::string RollbackDetector::DescribeRefusal() const {
   for (const StoreId peer : peers_) {
     const auto contact = contacts_.find(peer);
     if (contact == contacts_.end() || !contact->second.forked.IsSet()) continue;
-    text = absl::StrCat("store ", contact->second.forked.value(), " ", kWentBack);
+    text = absl::StrCat("store ", contact->second.forked.value(), " ",
+                        api::PhraseOf(api::Reason::kRolledBack));
     if (contact->second.forked != peer) {
       return absl::StrCat(text, " and ran unnoticed, so stores ", self_.value(), " and ",
                           peer.value(),

@@ -52,7 +52,7 @@ class RollbackDetector final : public Transport {
   // Returns whether support may be granted or counted because of the message.
   bool Admit(const consensus::lease::LeaseMessage& message);
   // Judges this store by the message, and remembers nothing of its sender.
-  void HearStranger(const consensus::lease::LeaseMessage& message);
+  void HearUnknownStore(const consensus::lease::LeaseMessage& message);
   // The peer may return as an older copy that does not know this store, and so never speaks to it.
   void OnDisconnected(StoreId peer);
   void AddStamp(consensus::lease::LeaseMessage* message);
@@ -82,12 +82,12 @@ class RollbackDetector final : public Transport {
   void Load(const consensus::log::Recovered& recovered);
   bool IsStamping();
   bool Hear(StoreId from, const consensus::Stamp& stamp);
-  bool IsForked(const Lineage& lineage) const;
+  bool IsForked(const IncarnationHistory& history) const;
   bool IsOfClones(const storage::v1::Lineages& told) const;
   void Compare(StoreId from, const consensus::Stamp& stamp, Contact* contact);
-  void JudgeSelf(StoreId from, const Lineage& remembered);
-  void Learn(const Lineage& lineage);
-  void Raise(uint64_t sequence, Lineage* known);
+  void JudgeSelf(StoreId from, const IncarnationHistory& remembered);
+  void Learn(const IncarnationHistory& history);
+  void Raise(uint64_t sequence, IncarnationHistory* known);
   void UpdateView();
   void ReviewProbation();
   consensus::Stamp MakeStamp() const;
@@ -103,7 +103,7 @@ class RollbackDetector final : public Transport {
   Transport* const transport_;
 
   mutable std::mutex mutex_;
-  Lineage own_;
+  IncarnationHistory own_;
   consensus::log::Lsn own_lsn_;  // Nobody hears of the incarnation before this is durable.
   bool stamping_ = false;
   Standing standing_ = Standing::kSound;
@@ -113,8 +113,9 @@ class RollbackDetector final : public Transport {
   consensus::Duration probation_left_;
   std::optional<consensus::Instant> ticked_at_;
 
-  std::map<StoreId, Lineage> known_;  // No incarnation is the newest here while it is on probation.
-  std::set<StoreId> unsaved_;         // The sequences of these have risen.
+  std::map<StoreId, IncarnationHistory>
+      known_;                  // No incarnation is the newest here while it is on probation.
+  std::set<StoreId> unsaved_;  // The sequences of these have risen.
   consensus::Instant save_at_ = consensus::Instant::min();
   std::deque<uint64_t> views_;  // Holds the present view, and then a few earlier ones.
   std::map<StoreId, Contact> contacts_;

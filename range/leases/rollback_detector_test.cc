@@ -27,7 +27,7 @@ struct Life final : Transport {
 
   void StartOn(const MemoryDirectory& copy) {
     static uint64_t starts = 0;
-    witness.reset();
+    detector.reset();
     log.reset();
     disk = copy.Clone();
     consensus::log::Recovered recovered;
@@ -37,14 +37,14 @@ struct Life final : Transport {
     manifest.set_store_id(id.value());
     StoreOptions options;
     options.seed = ++starts;
-    witness = std::make_unique<RollbackDetector>(options, manifest, recovered, log.get(), this,
-                                                 ClockReading());
-    witness->SetPeers({StoreId(id.value() % 3 + 1), StoreId((id.value() + 1) % 3 + 1)});
+    detector = std::make_unique<RollbackDetector>(options, manifest, recovered, log.get(), this,
+                                                  ClockReading());
+    detector->SetPeers({StoreId(id.value() % 3 + 1), StoreId((id.value() + 1) % 3 + 1)});
     Write();
   }
   void Restart() { StartOn(*disk); }
   void Write() {
-    witness->Save();
+    detector->Save();
     log->AppendDiskProbe();
     while (auto job = log->TakeWrite()) {
       ASSERT_TRUE(log->Execute(job.get()).ok());
@@ -52,22 +52,22 @@ struct Life final : Transport {
     }
   }
   void WaitForALease() {
-    for (int i = 0; i < 20; ++i) witness->Tick(now += std::chrono::milliseconds(100));
+    for (int i = 0; i < 20; ++i) detector->Tick(now += std::chrono::milliseconds(100));
   }
   LeaseMessage MessageTo(const Life& to) {
     LeaseMessage message{id, to.id, {}};
-    witness->AddStamp(&message);
+    detector->AddStamp(&message);
     return message;
   }
   // Returns whether a message of a group gets through.
   bool Reaches(Life& to) {
     consensus::Message message;
     message.from_store = id;
-    witness->Send(to.id, {message});
-    to.witness->Admit(&sent);
+    detector->Send(to.id, {message});
+    to.detector->Admit(&sent);
     return !std::exchange(sent, {}).empty();
   }
-  bool IsCondemned() { return absl::IsDataLoss(witness->Run(now)); }
+  bool IsCondemned() { return absl::IsDataLoss(detector->Run(now)); }
 
   const StoreId id;
   consensus::Instant now;
@@ -75,13 +75,13 @@ struct Life final : Transport {
   std::vector<consensus::Message> sent;
   std::unique_ptr<MemoryDirectory> disk;
   std::unique_ptr<consensus::log::SharedLog> log;
-  std::unique_ptr<RollbackDetector> witness;
+  std::unique_ptr<RollbackDetector> detector;
 };
 
 void Meet(Life& a, Life& b) {
   for (int round = 0; round < 2; ++round) {
-    b.witness->Admit(a.MessageTo(b));
-    a.witness->Admit(b.MessageTo(a));
+    b.detector->Admit(a.MessageTo(b));
+    a.detector->Admit(b.MessageTo(a));
     a.Write();
     b.Write();
   }
@@ -136,11 +136,11 @@ TEST_F(ClonesTest, NeitherACloneNorAStoreThatHasJoinedItCondemnsAnOriginal) {
 TEST_F(ClonesTest, ACloneProlongsAProbationOnlyUntilHalfOfThePeersHaveAnswered) {
   const auto wait_beside_clone = [this] {
     for (int i = 0; i < 40; ++i) {
-      two.witness->Admit(clone_of_one.MessageTo(two));
-      clone_of_one.witness->Admit(two.MessageTo(clone_of_one));
-      two.witness->Tick(two.now += std::chrono::milliseconds(100));
+      two.detector->Admit(clone_of_one.MessageTo(two));
+      clone_of_one.detector->Admit(two.MessageTo(clone_of_one));
+      two.detector->Tick(two.now += std::chrono::milliseconds(100));
     }
-    return two.witness->standing();
+    return two.detector->standing();
   };
   two.Restart();
   EXPECT_EQ(wait_beside_clone(), Standing::kOnProbation);
@@ -150,14 +150,14 @@ TEST_F(ClonesTest, ACloneProlongsAProbationOnlyUntilHalfOfThePeersHaveAnswered) 
 
 TEST_F(RollbackDetectorTest, ProbationEndsWithTimeButNotWithAPauseOrAnOldAnswer) {
   three.Restart();
-  one.witness->Admit(three.MessageTo(one));
+  one.detector->Admit(three.MessageTo(one));
   const LeaseMessage old = one.MessageTo(three);
   three.Restart();
-  three.witness->Admit(old);
+  three.detector->Admit(old);
   Meet(two, three);
-  three.witness->Tick(three.now);
-  three.witness->Tick(three.now += std::chrono::hours(1));
-  EXPECT_EQ(three.witness->standing(), Standing::kOnProbation);
+  three.detector->Tick(three.now);
+  three.detector->Tick(three.now += std::chrono::hours(1));
+  EXPECT_EQ(three.detector->standing(), Standing::kOnProbation);
   three.WaitForALease();
   EXPECT_TRUE(three.Reaches(two));
 }
@@ -169,10 +169,10 @@ TEST_F(RollbackDetectorTest, ASiblingThatWentBackTooDoesNotEndAProbation) {
   MeetAll();
   two.StartOn(*copy_of_two);
   three.StartOn(*copy_of_three);
-  three.witness->SetSiblings(Siblings(three.id, ListNodes({{1}, {2, 3}})));
-  three.witness->SetPeers({two.id});
+  three.detector->SetSiblings(Siblings(three.id, ListNodes({{1}, {2, 3}})));
+  three.detector->SetPeers({two.id});
   Meet(two, three);
-  EXPECT_EQ(three.witness->standing(), Standing::kOnProbation);
+  EXPECT_EQ(three.detector->standing(), Standing::kOnProbation);
   Meet(one, three);
   EXPECT_TRUE(three.IsCondemned());
 }
@@ -189,7 +189,7 @@ TEST_F(RollbackDetectorTest, OneForgottenWriteIsFoundHoweverFarTheCopyHasRun) {
   for (int i = 1; i < kIncarnationsKept; ++i) three.Restart();
   three.WaitForALease();
   EXPECT_FALSE(three.Reaches(one));
-  EXPECT_EQ(one.witness->DescribeRefusal().find("store 3 went back in time, so"), 0u);
+  EXPECT_EQ(one.detector->DescribeRefusal().find("store 3 went back in time, so"), 0u);
   Meet(one, three);
   EXPECT_TRUE(three.IsCondemned());
   EXPECT_FALSE(one.IsCondemned());
@@ -201,8 +201,8 @@ TEST_F(RollbackDetectorTest, ManyUnseenRestartsAndLateMessagesRaiseNoAlarm) {
   for (int i = 0; i < 2 * kIncarnationsKept; ++i) three.Restart();
   MeetAll();
   EXPECT_TRUE(three.Reaches(one));
-  EXPECT_FALSE(one.witness->Admit(late));
-  EXPECT_EQ(one.witness->DescribeRefusal(), "");
+  EXPECT_FALSE(one.detector->Admit(late));
+  EXPECT_EQ(one.detector->DescribeRefusal(), "");
   EXPECT_TRUE(one.Reaches(three));
 }
 
@@ -215,7 +215,7 @@ TEST_F(RollbackDetectorTest, ACloneOfARunningStoreDoesNotHarmTheOriginal) {
   EXPECT_TRUE(clone.IsCondemned());
   MeetAll();
   EXPECT_TRUE(three.Reaches(one) && three.Reaches(two) && one.Reaches(two));
-  EXPECT_EQ(one.witness->DescribeRefusal(), "");
+  EXPECT_EQ(one.detector->DescribeRefusal(), "");
 }
 
 TEST_F(RollbackDetectorTest, APausedStoreEndsIfItsCloneHasTakenOver) {
@@ -233,7 +233,7 @@ TEST_F(RollbackDetectorTest, APausedStoreEndsIfItsCloneHasTakenOver) {
 TEST_F(RollbackDetectorTest, AMachineThatWentBackWithItsMemoryIsTold) {
   LeaseMessage forgotten = three.MessageTo(one);
   forgotten.stamp.sequence += 100;
-  ASSERT_TRUE(one.witness->Admit(forgotten));
+  ASSERT_TRUE(one.detector->Admit(forgotten));
   Meet(three, one);
   EXPECT_TRUE(three.IsCondemned());
 }
@@ -245,7 +245,7 @@ TEST_F(RollbackDetectorTest, StoresThatBelievedDifferentCopiesRefuseEachOther) {
   three.WaitForALease();
   Meet(two, three);
   EXPECT_FALSE(two.Reaches(one) || one.Reaches(two));
-  EXPECT_NE(one.witness->DescribeRefusal().find("stores 1 and 2 may hold"), std::string::npos);
+  EXPECT_NE(one.detector->DescribeRefusal().find("stores 1 and 2 may hold"), std::string::npos);
   EXPECT_FALSE(one.IsCondemned() || two.IsCondemned());
   Life four(4);
   Meet(two, four);
@@ -269,11 +269,11 @@ TEST(WitnessOfStrangers, ExposesACopyFromBeforeItJoinedButNoSoundStore) {
   Life joiner(2);
   Meet(founder, joiner);
   Meet(founder, joiner);
-  joiner.witness->OnDisconnected(founder.id);
-  founder.witness->HearStranger(joiner.MessageTo(founder));
+  joiner.detector->OnDisconnected(founder.id);
+  founder.detector->HearUnknownStore(joiner.MessageTo(founder));
   EXPECT_FALSE(founder.IsCondemned());
   founder.StartOn(*alone);
-  founder.witness->HearStranger(joiner.MessageTo(founder));
+  founder.detector->HearUnknownStore(joiner.MessageTo(founder));
   EXPECT_TRUE(founder.IsCondemned());
 }
 

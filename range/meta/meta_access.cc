@@ -24,11 +24,11 @@ using storage::v1::AccessCommand;
 using storage::v1::AccessEntry;
 using storage::v1::AccessReceipt;
 
-// Each change clears so many expired tokens, and makes at most one token.
+// Each change clears this many expired tokens, and makes at most one token.
 constexpr size_t kExpiredPerChangeMax = 100;
 constexpr size_t kKeyIdDigits = 64;
-// Users without a right cannot take the last bytes below the limit, and keys can still be refused
-// this far beyond it.
+// Users without a permission cannot take the last bytes below the limit, and keys can still be
+// refused this far beyond it.
 constexpr uint64_t kReserveBytes = 4 << 20;
 
 bool IsOk(const kv::Outcome& outcome) { return outcome.code == OutcomeCode::kOk; }
@@ -69,8 +69,9 @@ class Change {
     return HasRecord(rows_->Get(AccessKey(kind, name)));
   }
 
-  // Without this check, a call could time out, the operator could take a right away, and the call's
-  // delayed command would give it back. A late token would go to a new user of the same name.
+  // Without this check, a call could time out, the operator could take a permission away, and the
+  // call's delayed command would give it back. A late token would go to a new user of the same
+  // name.
   bool IsOvertaken() {
     const uint64_t seen = command_.seen().position().revision();
     if (old_.revision() > seen) return true;

@@ -22,7 +22,7 @@ namespace rasputin::range::meta {
 inline constexpr size_t kTokensPerUserMax = 1000;
 // Every node holds all entries in memory. A user or a token takes about 100 bytes.
 inline constexpr uint64_t kAccessBytesMax = 32 << 20;
-// An expired token stays this long, so that its holder can be told why he is refused.
+// An expired token stays this long, so that its holder can be told the reason for the refusal.
 inline constexpr uint64_t kExpiredTokenSeconds = 24 * 3600;
 
 // Below cluster version 2 it changes no row. `proposed_at_seconds` is the leader's time.

@@ -22,7 +22,7 @@ namespace rasputin::range::meta {
 inline constexpr size_t kBackupsMax = 1000;
 // A user without `operate` gets a new row only while the list has fewer than this,
 inline constexpr size_t kBackupsUnreservedMax = 900;
-// and only while he has fewer than this.
+// and only while that user has fewer than this.
 inline constexpr size_t kBackupsPerUserMax = 50;
 
 absl::StatusOr<kv::Outcome> PutBackup(const storage::v1::PutBackup& command,

@@ -16,7 +16,7 @@ using Range = PlacementModel::Range;
 using Store = PlacementModel::Store;
 using type::v1::ProcessorLoad;
 
-// A store is in use if it has served so many requests a second in the last five minutes.
+// A store is in use if it has served this many requests a second in the last five minutes.
 constexpr double kInUseRequests = 200;
 // The target must stay below this part of the source's level, or the move only shifts the problem.
 constexpr double kTargetLevelMax = 0.9;

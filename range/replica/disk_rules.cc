@@ -8,6 +8,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
+#include "api/text/reason.h"
 #include "kv/engine/blob_values.h"
 #include "kv/format/command.h"
 #include "kv/types/table.h"
@@ -60,18 +61,22 @@ std::optional<StoreId> FindNeededFullStore(const ReplicaContext& context, const 
 
 std::optional<Response> RefuseByDisk(const ReplicaContext& context, std::optional<StoreId> needed,
                                      const kv::RangeScope& scope, const Request& request) {
-  const auto refuse = [&context](absl::string_view state, absl::string_view rest) {
-    return Refuse(
-        Outcome::kOverloaded,
-        absl::StrCat("the disk of store ", context.store.value(), ", which leads the range, ",
-                     state, " are refused until space is freed there or another store leads; ",
-                     rest, "; not executed"));
+  const auto refuse = [&context](absl::string_view state, absl::string_view rest,
+                                 api::Reason reason = api::Reason::kDiskShort) {
+    return Refuse(Outcome::kOverloaded,
+                  absl::StrCat(api::PhraseOf(api::Reason::kDiskShort), context.store.value(),
+                               ", which leads the range, ", state,
+                               " are refused until space is freed there or another store leads; ",
+                               rest, "; not executed"),
+                  reason);
   };
+  constexpr api::Reason kFull = api::Reason::kDiskFull;
   if (context.log->ReserveIsLow()) {
-    return refuse("is full: writes",
+    return refuse(api::PhraseOf(kFull),
                   request.operation == kv::Operation::kClose
                       ? "snapshots, subscriptions and reads of expired keys need a write too"
-                      : "reads go on");
+                      : "reads go on",
+                  kFull);
   }
   const bool is_full = HasFullDisk(context);
   // Only types with items have pieces.
@@ -90,15 +95,17 @@ std::optional<Response> RefuseByDisk(const ReplicaContext& context, std::optiona
     refusal.retry_after = std::chrono::seconds(1);
     return refusal;
   }
-  if (is_full) return refuse("is full: writes", "deletions and reads go on");
+  if (is_full) return refuse(api::PhraseOf(kFull), "deletions and reads go on", kFull);
   if (needed) {
-    return Refuse(Outcome::kOverloaded,
-                  absl::StrCat("the disk of store ", needed->value(),
-                               ", which the range needs for a majority, is full: writes are "
-                               "refused until space is freed there; deletions and reads go on; not "
-                               "executed"));
+    return Refuse(
+        Outcome::kOverloaded,
+        absl::StrCat(
+            api::PhraseOf(api::Reason::kDiskShort), needed->value(),
+            ", which the range needs for a majority, ", api::PhraseOf(kFull),
+            " are refused until space is freed there; deletions and reads go on; not executed"),
+        kFull);
   }
-  if (growth != kv::Growth::kBulk) return std::nullopt;
+  if (growth != kv::Growth::kBlobs) return std::nullopt;
   return refuse("has less room than --bulk-free-bytes-min: large writes",
                 "small writes, deletions and reads go on");
 }

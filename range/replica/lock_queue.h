@@ -75,7 +75,7 @@ class LockQueue {
   // Returns whether a request that is held up must vote no instead of waiting [T-15].
   static bool GivesWay(Waiting* request);
   bool HoldsUpClose(consensus::Instant now, uint64_t version);
-  // Returns the first request in front of `place` that these locks would hold up, or else `place`.
+  // Returns the first request in front of `place` that these locks would block, or else `place`.
   Place FirstOvertaken(const std::vector<kv::Claim>& locks, Place place) const;
   void Release(Waiting request, Proceed proceed);
   void Insert(Waiting request, std::vector<Answer>* answers);

@@ -19,7 +19,7 @@ Response OutcomeUnknown() {
                 "take effect; read, or repeat it with a request id");
 }
 
-// Takes the second answer to a command whose caller has had the early one.
+// Takes the second answer to a command whose caller has had the leader-only acknowledgement.
 class Answered final : public Completion {
  public:
   void Done(Response /*response*/) override {}

@@ -153,7 +153,7 @@ void Replica::TendLocks(const ClockReading& now, std::vector<Answer>* answers) {
 
 void Replica::TendProposals(const ClockReading& now, consensus::Duration timeout,
                             std::vector<Answer>* answers) {
-  proposer_.TendEarly(now, answers);
+  proposer_.TendLeaderOnly(now, answers);
   proposals_.Expire(now, timeout, answers);
   freezes_.Tend(now, answers);
 }

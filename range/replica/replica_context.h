@@ -56,7 +56,7 @@ struct ReplicaContext {
   IntegrityBook* integrity = nullptr;
   consensus::Instant keys_applied_at = consensus::Instant::min();  // See BlobGate.
   uint64_t item_bytes_applied = 0;    // Counts the commands of logs, objects and time series.
-  LeaderOnlyLedger* early = nullptr;  // It may be null if no request is early.
+  LeaderOnlyLedger* early = nullptr;  // It may be null if no request is leader-only.
   consensus::Duration lock_wait_max{};
   uint64_t slice_rows = kv::kSliceRows;
   kv::SessionBudget* session_budget = nullptr;

@@ -131,7 +131,7 @@ std::optional<Response> ReplicaProposer::Propose(const ClockReading& now, const 
   }
   if (std::optional<Response> refusal = RefuseByDamage(state_, *command)) return refusal;
   const consensus::ProposeResult result =
-      request.early || early_ != nullptr
+      request.early || leader_only_ != nullptr
           ? ProposeInWindow(now, request.early, &*command)
           : core.Propose(now, kv::EncodeCommand(*command), AnnouncementOf(now, *command));
   switch (result.status) {
@@ -340,56 +340,57 @@ absl::Status ReplicaProposer::ChangeMembers(const ClockReading& now, const Repli
   return absl::OkStatus();
 }
 
-consensus::ProposeResult ReplicaProposer::ProposeInWindow(const ClockReading& now, bool wants_early,
+consensus::ProposeResult ReplicaProposer::ProposeInWindow(const ClockReading& now,
+                                                          bool wants_leader_only,
                                                           kv::Command* command) {
   consensus::Core& core = state_->group->core();
   kv::Engine* const engine = context_->ports->engine;
-  if (early_ == nullptr || early_->term() != core.term()) {
+  if (leader_only_ == nullptr || leader_only_->term() != core.term()) {
     EndLeaderOnlyWindow();
-    early_ = std::make_unique<LeaderOnlyWindow>(state_->range(), core.term(), state_->applied(),
-                                                context_->early);
+    leader_only_ = std::make_unique<LeaderOnlyWindow>(state_->range(), core.term(),
+                                                      state_->applied(), context_->early);
   }
   std::optional<kv::LeaderOnlyAck> answer;
   // A lone voter is its own quorum.
-  if (wants_early && core.configuration().voters.size() > 1 &&
+  if (wants_leader_only && core.configuration().voters.size() > 1 &&
       kv::TypeOf(state_->scope()).Owns(command->operation)) {
     answer = kv::TypeOf(state_->scope()).AckLeaderOnly(state_->scope(), *command, *engine);
   }
-  const bool early = answer.has_value() && state_->IsWritten() &&
-                     state_->scope().locks == nullptr &&
-                     early_->Admits(now.boot, core.last_index(), *command, *answer) &&
-                     IsNew(state_->range(), *command, *answer, engine);
-  early_->Mark(early ? answer->writes : 0, command);
+  const bool is_leader_only =
+      answer.has_value() && state_->IsWritten() && state_->scope().locks == nullptr &&
+      leader_only_->Admits(now.boot, core.last_index(), *command, *answer) &&
+      IsNew(state_->range(), *command, *answer, engine);
+  leader_only_->Mark(is_leader_only ? answer->writes : 0, command);
   const consensus::ProposeResult result =
       core.Propose(now, kv::EncodeCommand(*command), AnnouncementOf(now, *command));
   if (result.status == consensus::ProposeStatus::kAccepted) {
-    early_->OnProposed(now.boot, result.index, *command, std::move(answer));
+    leader_only_->OnProposed(now.boot, result.index, *command, std::move(answer));
   }
   return result;
 }
 
-void ReplicaProposer::TendEarly(const ClockReading& now, std::vector<Answer>* answers) {
-  if (early_ == nullptr) return;
+void ReplicaProposer::TendLeaderOnly(const ClockReading& now, std::vector<Answer>* answers) {
+  if (leader_only_ == nullptr) return;
   const consensus::Core& core = state_->group->core();
-  if (!state_->Leads() || core.term() != early_->term()) return EndLeaderOnlyWindow();
+  if (!state_->Leads() || core.term() != leader_only_->term()) return EndLeaderOnlyWindow();
   if (!core.MayServeRead(now)) return;
   const auto give = [&](consensus::Index index, std::string body) {
     proposals_->AckLeaderOnly(index, std::move(body), answers);
   };
-  early_->Answer(now.boot, core.commit_index(), state_->group->DurableIndex(), give);
+  leader_only_->Answer(now.boot, core.commit_index(), state_->group->DurableIndex(), give);
 }
 
-consensus::Instant ReplicaProposer::EarlySince() const {
-  return early_ == nullptr ? consensus::Instant::max() : early_->since();
+consensus::Instant ReplicaProposer::LeaderOnlySince() const {
+  return leader_only_ == nullptr ? consensus::Instant::max() : leader_only_->since();
 }
 
 void ReplicaProposer::EndLeaderOnlyWindow() {
-  if (early_ != nullptr) early_->End();
-  early_.reset();
+  if (leader_only_ != nullptr) leader_only_->End();
+  leader_only_.reset();
 }
 
 void ReplicaProposer::OnCommitted() {
-  if (early_ != nullptr) early_->OnApplied(state_->applied());
+  if (leader_only_ != nullptr) leader_only_->OnApplied(state_->applied());
 }
 
 }  // namespace rasputin::range

@@ -1,7 +1,7 @@
 // Turns the writes and changes of members that a leader admits into entries of its log.
 //
-// It gives each command its version, which lies above all versions in the log, and it answers early
-// writes (range/async/README.md). All other callers wait in Proposals. The class is not
+// It gives each command its version, which lies above all versions in the log, and it acknowledges
+// leader-only writes (range/async/README.md). All other callers wait in Proposals. The class is not
 // thread-safe.
 
 #ifndef RASPUTIN_RANGE_REPLICA_REPLICA_PROPOSER_H_
@@ -46,8 +46,8 @@ class ReplicaProposer {
 
   // Gives the leader-only acknowledgements that are due [C-15], or ends the window if its
   // leadership has ended.
-  void TendEarly(const ClockReading& now, std::vector<Answer>* answers);
-  consensus::Instant EarlySince() const;  // See LeaderOnlyWindow::since.
+  void TendLeaderOnly(const ClockReading& now, std::vector<Answer>* answers);
+  consensus::Instant LeaderOnlySince() const;  // See LeaderOnlyWindow::since.
   void EndLeaderOnlyWindow();
   // Call this after the batch is written.
   void OnCommitted();
@@ -58,8 +58,8 @@ class ReplicaProposer {
   absl::Status CheckMergeStep(const ClockReading& now, const Request& request);
   absl::Status RaiseVersionFloor();
   consensus::Announce AnnouncementOf(const ClockReading& now, const kv::Command& command) const;
-  // Appends the command, as an early one if it may be.
-  consensus::ProposeResult ProposeInWindow(const ClockReading& now, bool wants_early,
+  // Appends the command, as a leader-only one if it may be.
+  consensus::ProposeResult ProposeInWindow(const ClockReading& now, bool wants_leader_only,
                                            kv::Command* command);
 
   ReplicaState* const state_;
@@ -68,7 +68,8 @@ class ReplicaProposer {
 
   consensus::Term version_floor_term_;  // In this term the highest version covers the whole log.
   consensus::Index rewinds_until_;      // The leader logs nothing until this is applied [T-60].
-  std::unique_ptr<LeaderOnlyWindow> early_;  // It lasts from the first early request of a term on.
+  // It lasts from the first leader-only request of a term on.
+  std::unique_ptr<LeaderOnlyWindow> leader_only_;
   consensus::Instant followers_read_until_;  // Until then, followers may have readers.
 };
 

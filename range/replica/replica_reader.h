@@ -2,7 +2,7 @@
 // at any replica if they name a version or allow staleness.
 //
 // A read waits here for the log, a close or the disk. Its caller must check lease and generation
-// again before he gives the answer. The class is not thread-safe.
+// again before it gives the answer. The class is not thread-safe.
 
 #ifndef RASPUTIN_RANGE_REPLICA_REPLICA_READER_H_
 #define RASPUTIN_RANGE_REPLICA_REPLICA_READER_H_

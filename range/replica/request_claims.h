@@ -16,7 +16,7 @@
 
 namespace rasputin::range {
 
-// A scan claims only the first of its keys that `locks` hold up. `locks` may be null.
+// A scan claims only the first of its keys that `locks` block. `locks` may be null.
 kv::Claims ClaimsOf(const PendingRequest& pending, const kv::LockTable* locks, uint64_t floor);
 
 // Returns the locks that the body of a kPrepare asks for.

@@ -34,7 +34,7 @@ constexpr int64_t kSampledEntryBytesMin = 512;
 // This many rows of series are looked up together, because neighbours share filters and blocks.
 // Other rows may have megabytes each, and are read one at a time.
 constexpr size_t kSeriesRowsPerLookup = 32;
-// An entry with so many rows that no cache had makes its collection cold, as a refusal does.
+// An entry with this many rows that no cache had makes its collection cold, as a refusal does.
 constexpr size_t kColdMissesMin = 128;
 constexpr size_t kJobsPerEntryMax = 32;
 // A trial copies the command's values. Larger commands are pieces, which read rows that are in use.

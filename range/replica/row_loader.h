@@ -36,7 +36,7 @@ struct LoadProgress {
 
 class RowLoader {
  public:
-  // No entry is probed while so many jobs are under way. Each holds a part of one entry.
+  // No entry is probed while this many jobs are under way. Each holds a part of one entry.
   static constexpr size_t kJobsMax = 256;
 
   // `wake` must lead to another call of Probe for a range, if that still has entries to apply.

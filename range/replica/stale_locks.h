@@ -30,7 +30,7 @@ class StaleLocks {
 
   // Notes that the store leads a range with locks.
   void Watch(consensus::Instant now, consensus::RangeId range);
-  // Notes that a lock of the attempt holds up a request.
+  // Notes that a lock of the attempt blocks a request.
   void OnAwaited(consensus::Instant now, consensus::RangeId range, const kv::AttemptId& attempt);
 
   // Returns one row for each stale attempt and range. `clock` is the version clock.

@@ -79,13 +79,13 @@ struct StoreOptions {
   bool verifies_sessions = false;
   SplitRules split;
   ChangeOptions changes;
-  // [C-17] A range answers nothing early while a leader-only write of this age is not applied. All
-  // such writes of the store have at most this size together.
+  // [C-17] A range gives no leader-only acknowledgement while a leader-only write of this age is
+  // not applied. All such writes of the store have at most this size together.
   consensus::Duration async_window = std::chrono::seconds(1);
   uint64_t async_window_bytes = 8 << 20;
   // A request waits this long for a lock. It must not exceed kWaitMax (range/types/request.h).
   consensus::Duration lock_wait_max = std::chrono::milliseconds(300);
-  // A lock goes to the lock resolver when it has held up a request, or has merely stood, for so
+  // A lock goes to the lock resolver once it has blocked a request, or has merely existed, for this
   // long.
   consensus::Duration lock_stale_if_awaited = std::chrono::milliseconds(100);
   consensus::Duration lock_stale_after = std::chrono::seconds(1);

@@ -16,7 +16,7 @@
 namespace rasputin::range {
 namespace {
 
-// A job begins no further read after so much, because one iteration has to send it all.
+// A job begins no further read after this much, because one iteration has to send it all.
 constexpr uint64_t kCatchUpBytesPerJob = 4 << 20;
 // Each entry may cost a read of its own, and all other ranges wait meanwhile.
 constexpr uint64_t kCatchUpEntriesPerJob = 4096;

@@ -82,7 +82,7 @@ TEST_F(LogTruncatorTest, ForgetsADroppedReplica) {
 
 class AbsentMemberTest : public LogTruncatorTest {
  protected:
-  // Adds a range with so much data, whose one flushed entry a learner lacks.
+  // Adds a range with this much data, whose one flushed entry a learner lacks.
   void AddRange(size_t size_bytes, uint64_t id = 5, const std::string& start = "a") {
     options.log_retain_bytes = options.log_retain_dead_bytes = 1;
     RangeDescriptor descriptor = Range(id, start, start + "z", {1, 2});

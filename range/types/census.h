@@ -48,7 +48,7 @@ struct Census {
   uint64_t compared_ranges = 0;
   uint64_t uncompared_ranges = 0;
   uint64_t comparison_age_ms = 0;
-  // The floors of these replicas are too far ahead [T-2], and by up to so much.
+  // The floors of these replicas are too far ahead [T-2], and by up to this much.
   std::vector<uint64_t> ahead_range_ids;
   uint64_t ahead_ms = 0;
   int64_t unconfirmed_jump_ms = 0;  // See VersionClock::UnconfirmedJumpUs.

@@ -20,7 +20,7 @@ namespace rasputin::range {
 
 // What a permit for a keyspace of etcd needs for the headers of its answers.
 struct KeyspacePermit {
-  // Raises `shown`. The holder calls this before he answers.
+  // Raises `shown`. The holder calls this before it answers.
   void Show(uint64_t revision) const;
 
   uint64_t cluster_id = 0;
@@ -65,11 +65,11 @@ struct ReadPermit {
   SharedInstant until;  // The leader's lease lasts at least this long.
   std::atomic<bool> revoked{false};
   uint64_t clock_version = 0;  // The store's version clock showed this at the grant.
-  // Every change up to this version is in the engine. The holder loads it before he reads a row,
+  // Every change up to this version is in the engine. The holder loads it before it reads a row,
   // and reads none while it is kSuspended, which means that the range has locks.
   static constexpr uint64_t kSuspended = ~uint64_t{0};
   std::atomic<uint64_t> floor{0};
-  // No command above this version is in the engine. The holder loads it after he has read a row.
+  // No command above this version is in the engine. The holder loads it after it has read a row.
   // While it equals `floor`, the engine has exactly the state at that version.
   std::atomic<uint64_t> ceiling{0};
 };

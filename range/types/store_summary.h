@@ -35,10 +35,12 @@ struct ReplicaCounts {
   uint64_t serving = 0;  // Counts the replicas that lead with a valid lease.
 };
 
-// Counts the writes that a store has answered early; see range/async/README.md.
+// Counts the writes that a store has acknowledged before a quorum had them; see
+// range/async/README.md.
 struct LeaderOnlyCounters {
   uint64_t answered = 0;
-  uint64_t waited = 0;  // Counts commands that might have been early, but had to await the quorum.
+  // Counts commands that might have been leader-only, but had to await the quorum.
+  uint64_t waited = 0;
   uint64_t in_doubt = 0;  // Their leadership has ended, and their fate is not known yet.
   // These two count over the whole life of the store.
   uint64_t lost = 0;

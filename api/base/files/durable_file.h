@@ -16,7 +16,7 @@ namespace rasputin::api {
 // Goes on after short and interrupted writes. It does not sync.
 [[nodiscard]] int WriteFully(int descriptor, absl::string_view content);
 
-// Syncs and closes also after a failed write, because an empty file may count as a mark.
+// Syncs and closes also after a failed write, because an empty file may count as a marker.
 [[nodiscard]] int WriteSyncAndClose(int descriptor, absl::string_view content);
 
 // Opens the file for writing with further `flags`, such as O_CREAT | O_EXCL, and goes on like

@@ -75,7 +75,7 @@ const ChangeResponse& ChangeLog::ResponseAt(const ChangePosition& from, uint64_t
   bytes.reserve(size + 16);  // The checkpoint follows.
   for (auto change = first; change != end; ++change) bytes += change->bytes;
   const bool partial = !response.next.key.empty();
-  response.bytes = kv::ToSubscribeResponse(std::move(bytes), response.next.mark(), partial);
+  response.bytes = kv::ToSubscribeResponse(std::move(bytes), response.next.checkpoint(), partial);
   response.changes = static_cast<uint64_t>(std::distance(first, end));
   response.highest_version = version;
   return response;

@@ -286,7 +286,7 @@ void IntervalReader::CloseSilent() {
   for (auto& [start, piece] : pieces_) {
     if (piece.closing || (piece.more && piece.floor != 0)) continue;
     const bool is_idle = piece.floor != 0 && scheduler_->now().boot >= piece.floor_rose_at + idle;
-    if (!is_idle && std::max(piece.floor, piece.next.mark()) >= waiting) continue;
+    if (!is_idle && std::max(piece.floor, piece.next.checkpoint()) >= waiting) continue;
     const uint64_t allowed = store_->ClockVersion(scheduler_->now()) + kCloseAheadMax;
     const uint64_t at = std::max(piece.floor + 1, std::min(highest_floor, allowed));
     piece.closing = true;

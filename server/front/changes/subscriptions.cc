@@ -168,7 +168,7 @@ void Subscriptions::End(Subscriber* subscriber, const RangeAnswer& failure) {
 }
 
 void Subscriptions::EndAfterFailure(Subscriber* subscriber, RangeAnswer failure) {
-  protections_->Explain(scheduler_->now(), &subscriber->hold, subscriber->position.mark(),
+  protections_->Explain(scheduler_->now(), &subscriber->hold, subscriber->position.checkpoint(),
                         &failure);
   End(subscriber, failure);
 }
@@ -344,13 +344,13 @@ void Subscriptions::ServeByKey(Subscriber* subscriber) {
   ChangeResponse response;
   response.next = reader.Position();
   response.changes = changes.size();
-  response.highest_version = response.next.mark();
+  response.highest_version = response.next.checkpoint();
   std::string bytes;
   for (const kv::EncodedChange& change : changes) {
     bytes += change.bytes;
     response.highest_version = std::max(response.highest_version, change.position.version);
   }
-  response.bytes = kv::ToSubscribeResponse(std::move(bytes), response.next.mark(), false);
+  response.bytes = kv::ToSubscribeResponse(std::move(bytes), response.next.checkpoint(), false);
   Send(subscriber, response);
 }
 
@@ -399,7 +399,7 @@ Task<> Subscriptions::KeepTicking() {
 }
 
 void Subscriptions::Review(Subscriber* subscriber) {
-  const uint64_t checkpoint = subscriber->position.mark();
+  const uint64_t checkpoint = subscriber->position.checkpoint();
   const Duration lag = protections_->AgeOf(scheduler_->now(), checkpoint);
   const IntervalReader* reader = subscriber->reader();
   // A client that was ready for a whole tick is not slow, even if a range owes it changes.

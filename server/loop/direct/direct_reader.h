@@ -94,7 +94,8 @@ class DirectReader final : public DirectServer {
   Round round_;
   consensus::Duration scan_time_{};  // The scans of this round have taken this long.
   uint64_t scanned_collection_ = 0;  // The last scan was of this collection.
-  int shared_rounds_ = 0;            // For so many more rounds, scans compete with other requests.
+  // For this many more rounds, scans compete with other requests.
+  int shared_rounds_ = 0;
   std::vector<Operation> batch_;
   std::string answer_;
 };

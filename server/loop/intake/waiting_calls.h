@@ -1,6 +1,6 @@
 // Keeps the calls of etcd's API that wait for room at the node, in the order of their arrival.
 //
-// Small calls have a line of their own, so that they pass a burst of large ones. Use the class
+// Small calls have a queue of their own, so that they pass a burst of large ones. Use the class
 // inside the event loop, like everything that touches a ServerCall.
 
 #ifndef RASPUTIN_SERVER_LOOP_INTAKE_WAITING_CALLS_H_
@@ -17,7 +17,7 @@ namespace rasputin::server {
 class WaitingCalls {
  public:
   bool empty() const { return places_.empty(); }
-  // Returns null if the line is empty.
+  // Returns null if the queue is empty.
   ServerCall* First(bool is_small) const {
     return lines_[is_small].empty() ? nullptr : lines_[is_small].front();
   }

@@ -30,7 +30,8 @@ HistoryOptions HistoryOptionsOf(const Flags& flags) {
   history.subscription_hold = std::chrono::seconds(flags.subscription_hold_seconds);
   history.snapshot_hold = std::min(history.snapshot_hold, history.subscription_hold);
   history.hold_age_max = std::chrono::seconds(flags.history_age_max_seconds);
-  // Renewals move the marks of an idle subscription, which must not grow too old between them.
+  // Renewals move the checkpoints of an idle subscription, which must not grow too old between
+  // them.
   history.renewal_period =
       std::min({history.renewal_period, history.subscription_hold / 3, history.hold_age_max / 3});
   history.retention_period = kStoresPeriod;

@@ -39,7 +39,7 @@ struct PeerContact {
 
 class Arrival {
  public:
-  // A silent store is waited for so long while most of the others are there.
+  // A silent store is waited for this long while most of the others are there.
   static constexpr consensus::Duration kSilenceMax = std::chrono::seconds(15);
   static constexpr consensus::Duration kWaitMax = std::chrono::minutes(10);
   // A look stops asking after this time, so that other tasks get the thread.

@@ -37,7 +37,7 @@ constexpr int kWaitForEndsMs = 5;
 constexpr consensus::Duration kPauseWithoutDescriptors = std::chrono::milliseconds(5);
 constexpr consensus::Duration kReportInterval = std::chrono::seconds(10);
 constexpr consensus::Duration kReopenInterval = std::chrono::seconds(1);
-// Refusals are trouble for so long: probes ask every few seconds.
+// A refusal counts as trouble for this long, because probes ask only every few seconds.
 constexpr consensus::Duration kRefusalLasts = std::chrono::seconds(10);
 constexpr consensus::Duration kRoundMax = std::chrono::seconds(2);
 
@@ -403,7 +403,7 @@ void AcceptLoop::OnNoDescriptors(Listener* listener, int listen_fd) {
     other->ended->Increment();
     return;
   }
-  // Who waits first is told at once, instead of never.
+  // Refuses the first waiting connection, which would otherwise never get an answer.
   close(spare_fd_);
   const int fd = accept4(listen_fd, nullptr, nullptr, SOCK_CLOEXEC);
   if (fd >= 0) close(fd);

@@ -77,14 +77,14 @@ class AcceptLoop {
   // Waits for connections, for the end of those that were told to end, or for a while.
   std::vector<std::pair<Listener*, int>> Await();
   void AcceptSome(Listener* listener, int listen_fd);
-  // Whether the listener is still the listener's and somebody may come in; who cannot waits
-  // outside.
+  // Returns whether the listener still has this descriptor, and may accept a connection. Others
+  // wait in the backlog of the socket.
   bool MayAccept(Listener* listener, int listen_fd);
   // The errno of accepting one, 0 if there was one.
   int AcceptOne(Listener* listener, int listen_fd);
   // False: it was refused and must be closed.
   bool Admit(Listener* listener, int fd, const Origin& from);
-  // No descriptor is left: an unauthenticated connection goes, or who waits is refused.
+  // Ends an unauthenticated connection when no descriptor is left, or else refuses a waiting one.
   void OnNoDescriptors(Listener* listener, int listen_fd);
   void OnListenerFailed(Listener* listener, int listen_fd, const std::string& cause);
   void Reopen(Listener* listener, const std::string& cause);
@@ -99,7 +99,8 @@ class AcceptLoop {
   int spare_fd_;                            // Given up for a moment when no descriptor is left.
   std::atomic<int64_t> round_began_ns_{0};  // 0: the thread waits.
   std::mutex hand_over_mutex_;              // Held while sockets are handed over; taken first.
-  mutable std::mutex mutex_;                // Guards what the listeners have that is not atomic.
+  // Guards the fields of the listeners that are not atomic.
+  mutable std::mutex mutex_;
   std::vector<std::unique_ptr<Listener>>
       listeners_;  // Grows, within its capacity, and never shrinks.
   consensus::Instant no_descriptors_until_{};

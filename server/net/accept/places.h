@@ -1,11 +1,10 @@
-// Who has a place at one port, and who goes when there is none for a newcomer.
+// Limits the connections of one port, and chooses which one ends when a new one finds no place.
 //
-// An *unauthenticated connection* is a connection without an admitted call. When all places are
-// taken the oldest stranger goes, and where there is none, the newcomer. One address has at most
-// half of all places: beyond that the same rule holds among its own connections. So idle
-// connections, however many, keep nobody out, and a connection that is used is never ended for
-// another one's sake. Pure: knows connections by their descriptor and closes nothing. Not
-// thread-safe.
+// An *unauthenticated connection* has had no admitted call. When all places are taken, the oldest
+// such connection ends, or else the new one. One address has at most half of all places, and beyond
+// that the same rule holds among its own connections. So idle connections keep nobody out, and one
+// that is used never ends for another one's sake. The class knows connections by their descriptors
+// and closes nothing. It is not thread-safe.
 
 #ifndef RASPUTIN_SERVER_NET_ACCEPT_PLACES_H_
 #define RASPUTIN_SERVER_NET_ACCEPT_PLACES_H_
@@ -46,14 +45,14 @@ std::string ToString(const Origin& origin);
 
 class Places {
  public:
-  // Connections that were ended may be so many at a time until they are closed; they have places
+  // Connections that were ended may be this many at a time until they are closed; they have places
   // besides.
   static uint64_t EndingMax(uint64_t places);
 
   // Why somebody has to go.
   enum class Limit { kNone, kPlaces, kAddress };
   struct Room {
-    bool admitted = false;  // The newcomer may stay.
+    bool admitted = false;  // The new connection may stay.
     int end = -1;           // This one must be ended for it; the caller does that.
     Limit limit = Limit::kNone;
   };
@@ -68,9 +67,9 @@ class Places {
   void Add(int fd, uint64_t id, const Origin& from);
   // The connection is closed. Nothing happens if it is not known.
   void Remove(int fd);
-  // The oldest stranger, which then counts as ended; -1: there is none.
+  // Returns the oldest unauthenticated connection, which then counts as ended, or -1.
   int EndOldestUnauthenticated();
-  // A call from there was admitted: no unauthenticated connection from now on.
+  // Notes that a call from there was admitted, which authenticates the connection.
   void OnCall(const Origin& from);
   // Forgets the connections that are closed among `count` from descriptor `fd` on; returns where to
   // go on, -1 at the end.
@@ -83,11 +82,12 @@ class Places {
   size_t open() const { return connections_.size(); }
   size_t unauthenticated() const { return unauthenticated_.size(); }
   size_t ending() const { return ending_.size(); }
-  // Who has the most connections, like "10.0.0.7 has 812", or that there are none.
+  // Names the address with the most connections, like "10.0.0.7 has 812", or says that there are
+  // none.
   std::string Greatest() const;
 
  private:
-  // Of an IPv6 address its network counts: whoever has one has 2^64 addresses.
+  // An IPv6 address counts by its network, because its owner has 2^64 addresses.
   using Network = std::array<uint8_t, 16>;
   struct Connection {
     uint64_t id = 0;

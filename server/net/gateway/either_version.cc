@@ -102,7 +102,7 @@ class VersionLayer final : public Socket::Cipher {
   }
 
   // Frames stay in `bytes` until the network has taken their translation. So the connection sees a
-  // slow client, counts his memory, and does not close before the last byte is out.
+  // slow client, counts its memory, and does not close before the last byte is out.
   absl::Status WriteThroughBridge(absl::Cord* bytes) {
     while (true) {
       absl::Status status = socket_.Write(bridge_->to_client());

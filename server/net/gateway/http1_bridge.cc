@@ -257,7 +257,7 @@ void Http1Bridge::SubmitRequest() {
       length_text = absl::StrCat(length);
     waits |= name == "expect" && absl::EqualsIgnoreCase(value, "100-continue");
   }
-  // The port of a keyspace sets so much memory aside for the body.
+  // The port of a keyspace sets this much memory aside for the body.
   if (length > 0 && !is_chunked) fields.push_back(FieldOf("content-length", length_text));
   if (waits && !exchange_.is_old) to_client_.Append("HTTP/1.1 100 Continue\r\n\r\n");
   nghttp2_data_provider body{};

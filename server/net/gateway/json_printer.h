@@ -68,7 +68,7 @@ class JsonPrinter {
 
   // These are valid during Print.
   std::optional<api::CordBytes> bytes_;
-  uint64_t at_ = 0;  // So much of `input_` has been read.
+  uint64_t at_ = 0;  // This much of `input_` has been read.
   std::string* json_ = nullptr;
 };
 

@@ -1,8 +1,8 @@
 // Says which call a request stands for that is not gRPC and has come to the client port.
 //
 // The routes are /v1/metrics of OTLP, and /api/v1/write and /api/v1/read of Prometheus. A sender
-// whose head is wrong still gets a call, with a decoder that refuses, so that his permissions are
-// checked and `doctor` learns of him. The function is pure.
+// whose head is wrong still gets a call, with a decoder that refuses, so that its permissions are
+// checked and `doctor` learns of it. The function is pure.
 
 #ifndef RASPUTIN_SERVER_NET_GATEWAY_METRICS_ROUTE_H_
 #define RASPUTIN_SERVER_NET_GATEWAY_METRICS_ROUTE_H_

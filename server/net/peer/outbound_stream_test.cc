@@ -56,7 +56,7 @@ SocketAddress Loopback(int port) {
   return address;
 }
 
-// Knows every name as 127.0.0.1, but not before it was asked so many times.
+// Knows every name as 127.0.0.1, but not before it was asked this many times.
 class Names {
  public:
   explicit Names(int unknown_at_first) : unknown_(unknown_at_first) {}

@@ -81,7 +81,7 @@ bool IsRetriedByEtcd(const MethodTraits& method) {
 }
 
 // [C-64] Senders of metrics drop their data after most codes, but keep it and try again after
-// UNAVAILABLE. So that stands for all that time or an operator can mend, such as a missing
+// UNAVAILABLE. So that code is used for all that time or an operator can mend, such as a missing
 // collection.
 CallResult WordForSender(CallResult result, bool awaits_permissions) {
   using Code = absl::StatusCode;
@@ -210,7 +210,7 @@ class CallHandler : public StreamHandler, public RelayedCall::Receiver {
   void MeetEtcdUser() { etcd_user_ = EtcdUserAtOpenPort(*stream_); }
 
  protected:
-  // Ends the stream if its caller has lost his right, and keeps it alive otherwise.
+  // Ends the stream if its caller has lost the permission, and keeps it alive otherwise.
   virtual void ReviewCaller() = 0;
   // Gives up the calls that the event loop has.
   virtual void Abandon() = 0;
@@ -385,7 +385,7 @@ class OneRequestHandler final : public CallHandler, private CallWindow::Waiter {
     }
     if (guard_->effect() == Effect::kNone) return CutOff(Refusal());
     if (!std::exchange(withdrawn_, true)) return call_->Withdraw(Refusal());
-    // Whoever revokes his own token or role must still learn that he has done so.
+    // A caller who revokes their own token or role must still get the answer.
     if (guard_->effect() != Effect::kPermissions) CutOff(LostOutcome());
   }
   void Abandon() override {
@@ -646,7 +646,8 @@ class ManyRequestsHandler final : public CallHandler {
     for (const Message& message : unanswered_) message.call->Withdraw(Refusal());
   }
   void Abandon() override {
-    // Operations hold memory until they end, so they must count against the sink's limits so long.
+    // Operations hold memory until they end, so they must count against the sink's limits until
+    // then.
     const bool cancel = method_.shape != CallShape::kPipeline;
     for (const Message& message : unanswered_) message.call->Abandon(cancel);
   }
@@ -710,7 +711,8 @@ class ManyRequestsHandler final : public CallHandler {
     std::optional<absl::Cord> request = stream_->Take();
     if (!request.has_value()) return;
     if (!MayParse(*request) || !Allows(&*request)) {
-      // An unreadable message costs the caller no right, so his other messages may take their time.
+      // An unreadable message does not cost the caller a permission, so its other messages may take
+      // their time.
       if (absl::IsInvalidArgument(refusal_)) error_ = ToRefusal(std::exchange(refusal_, {}));
       return;
     }

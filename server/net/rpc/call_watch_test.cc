@@ -24,7 +24,7 @@ class CallWatchTest : public ::testing::Test {
   using Outcome = range::Outcome;
   static constexpr char kSetPath[] = "/rasputin.kv.v1.KvService/Set";
 
-  // Makes a call that has waited for so long.
+  // Makes a call that has waited for this long.
   CallWatch& Call(const char* path, int waited_ms, bool endless = false) {
     method_ = WatchedMethod::Of(path, endless, &tally_.emplace());
     watch_.emplace(method_).BeginWait(now_ - std::chrono::milliseconds(waited_ms));

@@ -14,8 +14,7 @@ namespace rasputin::server {
 
 // Takes an error of CallCheck for a call with these credentials.
 CallResult WordAccessForEtcd(const absl::Status& refusal, const CallCredentials& credentials);
-// Returns whether the front end has refused an etcd user for his token or password, or for having
-// none.
+// Returns whether the front end has refused an etcd user for a wrong or missing token or password.
 bool ProvesNoUser(const CallResult& result);
 // Takes a result of the node's intake, for example because it has no store or too many calls.
 CallResult WordIntakeForEtcd(CallResult result);

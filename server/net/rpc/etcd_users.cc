@@ -72,22 +72,22 @@ std::string GuardedEtcdUser::ShownName() const {
   return name.empty() ? "" : absl::StrCat("keyspace:", name);
 }
 
-void GuardedEtcdUser::TakeTurn(LoginQueue* line, size_t cost) {
-  line_ = line;
+void GuardedEtcdUser::EnterQueue(LoginQueue* logins, size_t cost) {
+  logins_ = logins;
   cost_ = cost;
-  line->Enter(cost);
+  logins->Enter(cost);
 }
 
 void GuardedEtcdUser::EndTurn() {
-  if (line_ == nullptr) return;
-  queue_->Post([line = std::exchange(line_, nullptr), cost = cost_] { line->Leave(cost); });
+  if (logins_ == nullptr) return;
+  queue_->Post([logins = std::exchange(logins_, nullptr), cost = cost_] { logins->Leave(cost); });
 }
 
 void GuardedEtcdUser::Recognize(const std::string& user) {
   if (recognized_) return;
   user_ = user;
   recognized_ = true;
-  if (line_ == nullptr) return;
+  if (logins_ == nullptr) return;
   queue_->Post([self = shared_from_this()] {
     if (self->stream_ == nullptr || self->stream_->finished()) return;
     self->stream_->SetUser(self->ShownName());

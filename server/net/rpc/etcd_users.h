@@ -29,7 +29,7 @@ CallCredentials CredentialsOf(const ServerStream& stream);
 std::shared_ptr<const EtcdUser> EtcdUserAtOpenPort(const ServerStream& stream);
 
 // The etcd user of one call in a secured cluster. It learns whom the front end has recognized, and
-// then admits his connection. The socket side and the event loop share it.
+// then admits the connection. The socket side and the event loop share it.
 class GuardedEtcdUser final : public EtcdUser,
                               public std::enable_shared_from_this<GuardedEtcdUser> {
  public:
@@ -42,10 +42,10 @@ class GuardedEtcdUser final : public EtcdUser,
   std::string ShownName() const;
 
   // These two belong to the socket side. A turn must be taken before the call starts.
-  void TakeTurn(LoginQueue* line, size_t cost);
+  void EnterQueue(LoginQueue* logins, size_t cost);
   void ForgetStream() { stream_ = nullptr; }
 
-  // Gives the turn back, if it is still held. It is called inside the event loop.
+  // Gives the place back, if it is still held. It is called inside the event loop.
   void EndTurn();
 
  private:
@@ -53,7 +53,7 @@ class GuardedEtcdUser final : public EtcdUser,
 
   EventQueue* const queue_;
   ServerStream* stream_;
-  LoginQueue* line_ = nullptr;  // It is set while the turn is held.
+  LoginQueue* logins_ = nullptr;  // It is set while the place is held.
   size_t cost_ = 0;
   std::string user_;  // It is written once, before `recognized_`.
   std::atomic<bool> recognized_{false};

@@ -11,7 +11,7 @@ namespace {
 
 class LoginQueueTest : public ::testing::Test {
  protected:
-  // Adds a call that writes `name` when it begins, and then costs so much.
+  // Adds a call that writes `name` when it begins, and then costs this much.
   uint64_t Add(const std::string& address, char name, size_t cost) {
     return line_.Wait(address, [this, name, cost] {
       begun_ += name;

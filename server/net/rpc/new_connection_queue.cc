@@ -11,7 +11,7 @@ namespace rasputin::server {
 namespace {
 
 constexpr int kEnteringAtOnceMax = 32;
-constexpr consensus::Duration kLinePollInterval = std::chrono::milliseconds(2);
+constexpr consensus::Duration kQueuePollInterval = std::chrono::milliseconds(2);
 constexpr consensus::Duration kMakeRoomInterval = std::chrono::milliseconds(100);
 
 // Nothing is read from a waiting socket, so its cipher has no buffers for records.
@@ -35,7 +35,7 @@ void NewConnectionQueue::OnTimer(consensus::Instant now) {
     bytes_ -= BytesWhileWaiting(socket);
     hooks_.enter(std::move(socket));
   }
-  if (!waiting_.empty()) WakeAt(now + kLinePollInterval);
+  if (!waiting_.empty()) WakeAt(now + kQueuePollInterval);
 }
 
 bool NewConnectionQueue::MayFirstEnter(consensus::Instant now) {

@@ -1,11 +1,11 @@
 // Lets new connections wait while the memory for unauthenticated connections is taken.
 //
 // In a burst of sound clients, each unauthenticated connection soon makes its first call and so
-// frees its room. The line then keeps moving, and nobody is ended. In a flood it stands still.
-// Newcomers then enter at once and displace the oldest unauthenticated connections, so that a flood
-// keeps no client out.
+// frees its room. The queue then keeps moving, and nobody is ended. In a flood it stands still. New
+// connections then enter at once and displace the oldest unauthenticated connections, so that a
+// flood keeps no client out.
 //
-// The line belongs to the socket side of its queue.
+// The object belongs to the socket side of its event queue.
 
 #ifndef RASPUTIN_SERVER_NET_RPC_NEW_CONNECTION_QUEUE_H_
 #define RASPUTIN_SERVER_NET_RPC_NEW_CONNECTION_QUEUE_H_
@@ -32,7 +32,7 @@ class NewConnectionQueue final : public Watcher {
     std::function<void(Socket)> enter;
   };
 
-  // Nobody waits for longer than `wait_max`, nor at all once the line has stood still for a third
+  // Nobody waits for longer than `wait_max`, nor at all once the queue has stood still for a third
   // of that. The waiting sockets hold about `bytes_max` at most.
   NewConnectionQueue(consensus::Duration wait_max, size_t bytes_max, Hooks hooks)
       : Watcher(/*urgent=*/false),

@@ -26,7 +26,8 @@ struct PortOptions {
   uint64_t message_bytes_max = 20 << 20;
   uint64_t memory_bytes = 1 << 30;
   uint64_t streams_max = 1024;
-  // A client's TLS connection takes new calls for so long. Then it must show its certificate again.
+  // A client's TLS connection takes new calls for this long. Then it must show its certificate
+  // again.
   std::chrono::milliseconds tls_age_max = std::chrono::hours(1);
   AcceptLoop* accept_loop = nullptr;  // It outlives the port. With null, the port has its own.
   std::string name;                   // Says who connects there, such as "clients".
@@ -38,7 +39,7 @@ struct PortOptions {
   // These two concern the ports of keyspaces, and may be null. The first outlives the port.
   KeyspaceTls* keyspace_tls = nullptr;
   std::function<std::shared_ptr<KeyspaceMeter>(uint64_t keyspace)> meter_of;
-  // A client's new connection waits at most so long for memory; see NewConnectionQueue.
+  // A client's new connection waits at most this long for memory; see NewConnectionQueue.
   std::chrono::milliseconds newcomer_wait_max = std::chrono::seconds(10);
 };
 

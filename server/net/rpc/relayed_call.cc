@@ -115,7 +115,7 @@ void RelayedCall::Begin() {
 void RelayedCall::End(const CallResult& result) {
   CHECK(open_);
   open_ = false;
-  if (witness_) std::exchange(witness_, nullptr)(result);
+  if (result_observer_) std::exchange(result_observer_, nullptr)(result);
   calls_->sink_->OnFinished(this, static_cast<int>(result.code));
   request_.Clear();
   std::vector<std::shared_ptr<RelayedCall>>& open = calls_->open_;

@@ -28,8 +28,8 @@ namespace rasputin::server {
 
 class RelayedCall;
 
-// A kDuplex takes no further page while those that are not reported as written cost so much. While
-// the ports of keyspaces are crowded, it takes one at a time.
+// A kDuplex takes no further page while those that are not reported as written cost this much.
+// While the ports of keyspaces are crowded, it takes one at a time.
 inline constexpr size_t kDuplexCostMax = 256 << 10;
 inline size_t CostOfPage(const absl::Cord& page) { return page.size() + 128; }
 
@@ -75,7 +75,9 @@ class RelayedCall final : public ServerCall, public std::enable_shared_from_this
   // The following methods belong to the socket side.
   // Names a function that learns how the call ends, even if its client has gone. It runs inside the
   // event loop. Call this before Start.
-  void SetWitness(std::function<void(const CallResult&)> witness) { witness_ = std::move(witness); }
+  void SetResultObserver(std::function<void(const CallResult&)> observer) {
+    result_observer_ = std::move(observer);
+  }
   // Names the budget of the stream's port, or null. Call this before Start.
   void SetEtcdPortBudget(const EtcdPortBudget* budget) { etcd_port_budget_ = budget; }
   void Start(absl::Cord request, consensus::Instant deadline, Receiver* receiver);
@@ -127,7 +129,7 @@ class RelayedCall final : public ServerCall, public std::enable_shared_from_this
   CallResult result_;
   CallInput input_;
   size_t unwritten_cost_ = 0;
-  std::function<void(const CallResult&)> witness_;
+  std::function<void(const CallResult&)> result_observer_;
 };
 
 }  // namespace rasputin::server

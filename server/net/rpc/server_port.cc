@@ -37,8 +37,8 @@ constexpr int64_t kSimilarBytes = 160 << 10;
 constexpr int64_t kGreedyUnauthenticatedBytes = 192 << 10;
 // This is less than Session::kDistrustGrace, after which the socket fails.
 constexpr consensus::Duration kDistrustedDrainTime = std::chrono::seconds(12);
-// The calls at an etcd port that closes have so long to end. A keyspace that has only moved answers
-// them.
+// The calls at an etcd port that closes have this long to end. A keyspace that has only moved
+// answers them.
 constexpr consensus::Duration kEtcdPortDrainTime = std::chrono::seconds(8);
 
 void DrainIfEtcdPortIsClosed(ServerConnection* connection) {
@@ -78,15 +78,15 @@ class ServerPort::Lane final : public ServerConnection::Owner {
   // It runs on the socket side. Other nodes never wait, because their leases could lapse.
   void Take(Socket socket) {
     if (port_->between_nodes_) return Enter(std::move(socket));
-    if (line_ == nullptr) {
-      auto line = std::make_unique<NewConnectionQueue>(
+    if (new_connections_ == nullptr) {
+      auto waiting = std::make_unique<NewConnectionQueue>(
           port_->options_.newcomer_wait_max, UnauthenticatedBytesMax(),
           NewConnectionQueue::Hooks{[this] { return HasRoom(); }, [this] { MakeRoom(); },
                                     [this](Socket next) { Enter(std::move(next)); }});
-      line_ = line.get();
-      queue_.Add(std::move(line));
+      new_connections_ = waiting.get();
+      queue_.Add(std::move(waiting));
     }
-    line_->Add(std::move(socket));
+    new_connections_->Add(std::move(socket));
   }
 
   // A connection may have been between two queues when the shutdown began.
@@ -174,7 +174,7 @@ class ServerPort::Lane final : public ServerConnection::Owner {
   }
 
   // Ends the largest unauthenticated connections, and among similar ones the oldest. It frees a
-  // little more than it must, so that one pass over the connections serves many newcomers. Those of
+  // little more than it must, so that one pass over the connections serves many new ones. Those of
   // a usual size stay if they came after `spared_since`.
   void ExpelUnauthenticated(size_t bytes_max, consensus::Instant spared_since) {
     std::vector<std::tuple<int64_t, uint64_t, ServerConnection*>> unauthenticated;
@@ -196,7 +196,7 @@ class ServerPort::Lane final : public ServerConnection::Owner {
   const size_t index_;
   // These three belong to the socket side of `queue_`, which an unauthenticated connection never
   // leaves.
-  NewConnectionQueue* line_ = nullptr;  // The queue owns it.
+  NewConnectionQueue* new_connections_ = nullptr;  // The queue owns it.
   size_t unauthenticated_bytes_ = 0;
   bool expulsion_posted_ = false;
   EventQueue queue_;

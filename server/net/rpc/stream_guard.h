@@ -84,7 +84,7 @@ class StreamGuard {
   // Returns null unless the keyspace's own users are to judge the caller.
   std::shared_ptr<const EtcdUser> visitor() const { return etcd_user_; }
   // Returns whether the call began before anybody knew its caller. Only the front end may serve it.
-  bool is_unauthenticated() const { return line_ != nullptr; }
+  bool is_unauthenticated() const { return login_queue_ != nullptr; }
 
   // See CallCheck. Neither may be called again after an error.
   absl::Status Review();
@@ -105,7 +105,7 @@ class StreamGuard {
   void OnDenied();
   // Takes the event loop's result for the only call of the stream, before the stream is finished.
   void OnResult(const CallResult& result);
-  // Releases the request of a call that has ended, and its place in the line.
+  // Releases the request of a call that has ended, and its place in the queue.
   void OnEnded();
 
  private:
@@ -121,10 +121,10 @@ class StreamGuard {
   const Rpc rpc_;
   const std::shared_ptr<GuardedEtcdUser> etcd_user_;
   CallCheck
-      check_;  // Of an etcd user, it sees only the certificate of the cluster that he may have.
-  bool checks_ = true;          // The call has credentials for `check_`, or needs some.
-  LoginQueue* line_ = nullptr;  // The call needs a turn there.
-  uint64_t ticket_ = 0;         // It is not 0 while the call waits for that.
+      check_;  // For an etcd user, it sees only a certificate of the cluster, if there is one.
+  bool checks_ = true;                 // The call has credentials for `check_`, or needs some.
+  LoginQueue* login_queue_ = nullptr;  // The call needs a place there.
+  uint64_t ticket_ = 0;                // It is not 0 while the call waits for that.
 };
 
 }  // namespace rasputin::server

@@ -21,7 +21,7 @@ class AddressQueue {
   void Add(uint64_t id, const std::string& address);
   // Does nothing if `id` is not waiting.
   void Remove(uint64_t id);
-  // Removes and returns the next one. The line must not be empty.
+  // Removes and returns the next one. The queue must not be empty.
   uint64_t Take();
   bool empty() const { return waiting_.empty(); }
 

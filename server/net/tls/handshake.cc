@@ -27,7 +27,7 @@ constexpr std::chrono::seconds kNodeTimeMax(5);
 // running handshakes bound what slow connections hold meanwhile.
 constexpr std::chrono::seconds kClientTimeMax(20);
 // A client that waits for the port's budget keeps half of its time.
-constexpr consensus::Duration kLineTimeMax = std::chrono::seconds(10);
+constexpr consensus::Duration kQueuedTimeMax = std::chrono::seconds(10);
 // With less time left, a handshake would only waste the port's budget.
 constexpr consensus::Duration kTimeNeeded = std::chrono::milliseconds(500);
 
@@ -94,7 +94,7 @@ void Handshake::LookAtFirstRecord(bool hung_up) {
   int arrived = 0;
   if (ioctl(socket_.fd(), FIONREAD, &arrived) == 0 && arrived < kRecordHeaderBytes + length) return;
   waits_ = true;
-  WakeAt(std::min(Now() + kLineTimeMax, deadline_ - kTimeNeeded));
+  WakeAt(std::min(Now() + kQueuedTimeMax, deadline_ - kTimeNeeded));
   hooks_.waits(id(), socket_.remote().address);
 }
 

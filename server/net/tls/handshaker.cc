@@ -1,4 +1,4 @@
-// Implements handshaker.h. A Door holds what belongs to one port.
+// Implements handshaker.h. A Listener holds what belongs to one port.
 
 #include "server/net/tls/handshaker.h"
 
@@ -30,7 +30,7 @@ namespace {
 constexpr int kHandshakesPerSecond = 500;
 // All clients return at once after a restart, and at that rate the last would miss their deadlines.
 constexpr consensus::Duration kBurstOfClients = std::chrono::seconds(20);
-// With so many under way, further ones wait. If none of the older half succeeds within
+// With this many under way, further ones wait. If none of the older half succeeds within
 // kStuckTimeMax, this is a flood and no burst. Each new one then ends the oldest, which has had at
 // least a second.
 constexpr size_t kRunningMax = 576;
@@ -64,7 +64,8 @@ class Handshaker::Listener final : public Watcher {
         hand_over_(std::move(hand_over)),
         on_refusal_(std::move(on_refusal)),
         log_(registry, name, absl::StrCat("The port for ", name, " refused a connection from")),
-        line_(kHandshakesPerSecond, urgent() ? HandshakeQueue::kShortBurst : kBurstOfClients) {}
+        handshake_queue_(kHandshakesPerSecond,
+                         urgent() ? HandshakeQueue::kShortBurst : kBurstOfClients) {}
 
   void Accept(Socket socket) {
     Session::Options options;
@@ -72,11 +73,11 @@ class Handshaker::Listener final : public Watcher {
     options.takes_http1 = rules_.proof != Session::Proof::kNode;
     Handshake::Hooks hooks;
     hooks.waits = [this](uint64_t id, const std::string& address) {
-      line_.Add(id, address);
+      handshake_queue_.Add(id, address);
       Schedule();
     };
     hooks.done = [this](uint64_t id, Socket done, const absl::Status& status) {
-      line_.Remove(id);
+      handshake_queue_.Remove(id);
       const size_t place = std::find(running_.begin(), running_.end(), id) - running_.begin();
       if ((status.ok() ? place : running_.size()) < kRunningMax / 2) {
         stuck_since_ = consensus::Instant::max();
@@ -100,10 +101,10 @@ class Handshaker::Listener final : public Watcher {
     if (running_.size() == kRunningMax && !urgent()) {
       stuck_since_ = std::min(stuck_since_, Now());
       if (Now() < stuck_since_ + kStuckTimeMax) return WakeAt(stuck_since_ + kStuckTimeMax);
-      line_.EndBurst(Now());
+      handshake_queue_.EndBurst(Now());
     }
-    const std::optional<uint64_t> id = line_.Take(Now());
-    if (!id.has_value()) return WakeAt(line_.due());
+    const std::optional<uint64_t> id = handshake_queue_.Take(Now());
+    if (!id.has_value()) return WakeAt(handshake_queue_.due());
     if (running_.size() == kRunningMax) {
       Find(running_.front())
           ->End(absl::ResourceExhaustedError(
@@ -138,7 +139,7 @@ class Handshaker::Listener final : public Watcher {
   const std::function<void(Socket)> hand_over_;
   const std::function<void(const std::string&)> on_refusal_;
   HandshakeLog log_;
-  HandshakeQueue line_;
+  HandshakeQueue handshake_queue_;
   std::vector<uint64_t> running_;  // The handshakes that have begun, in that order.
   consensus::Instant stuck_since_ = consensus::Instant::max();
 };

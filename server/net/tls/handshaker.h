@@ -30,7 +30,7 @@ class Handshaker {
     bool takes_plaintext = false;
     bool client_certificate_required = false;
   };
-  // Stands for the owner of a port's connections.
+  // Represents the owner of a port's connections.
   struct Receiver {
     std::function<void(Socket)> take;
     // Some of its sockets may be distrusted now.
@@ -40,7 +40,7 @@ class Handshaker {
 
   // The trust and the registry must outlive this object.
   Handshaker(const Trust* trust, const Options& options, MetricsRegistry* registry);
-  // Makes one that only accepts clients of keyspaces. The listener of each socket has its trust.
+  // Makes one that only accepts clients of keyspaces. Each socket's listener says whom to trust.
   explicit Handshaker(MetricsRegistry* registry);
 
   const Trust& trust() const { return *trust_; }

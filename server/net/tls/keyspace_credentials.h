@@ -1,7 +1,7 @@
 // The credentials of a keyspace's own port (--etcd-tls), under the rules of etcd.
 //
 // Any certificate may be the port's. A client's must lead to one of the authorities, and its holder
-// is known by his common name. A list of revocations is believed whatever its signature and dates
+// is known by its common name. A list of revocations is believed whatever its signature and dates
 // are, because it comes from the operator. The object is immutable and thread-safe.
 
 #ifndef RASPUTIN_SERVER_NET_TLS_KEYSPACE_CREDENTIALS_H_

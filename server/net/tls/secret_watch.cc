@@ -126,8 +126,8 @@ absl::StatusOr<SecretWatch::SecretPtr> SecretWatch::Read() const {
   if (secret_ != nullptr) {
     const std::vector<std::string> old = secret_->fingerprints();
     const std::vector<std::string> next = secret->fingerprints();
-    // With the file of another cluster, the node would cut itself off and obey unauthenticated
-    // connections.
+    // With the file of another cluster, the node would cut itself off and obey that cluster's
+    // nodes.
     if (std::find_first_of(old.begin(), old.end(), next.begin(), next.end()) == old.end()) {
       return absl::FailedPreconditionError(absl::StrCat(
           path_,

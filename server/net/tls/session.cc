@@ -29,10 +29,10 @@ using consensus::Instant;
 constexpr size_t kRecordBytes = SSL3_RT_MAX_PLAIN_LENGTH;
 constexpr size_t kReceivedBytesMax = 64 << 10;
 constexpr size_t kSentBytesMax = 128 << 10;
-// After so many records, Read receives no more. Tiny ones would otherwise make a round long.
+// After this many records, Read receives no more. Tiny ones would otherwise make a round long.
 constexpr size_t kRecordsPerRead = 256;
 
-// A handshake may cost so much. Each read counts with its bytes and a surcharge.
+// A handshake may cost this much. Each read counts with its bytes and a surcharge.
 constexpr size_t kHandshakeCostMax = 96 << 10;
 constexpr size_t kCostPerRead = 32;
 

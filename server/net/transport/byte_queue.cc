@@ -10,26 +10,26 @@
 namespace rasputin::server {
 
 ByteQueue::Claim::~Claim() {
-  const std::lock_guard<std::mutex> lock(line_->mutex_);
+  const std::lock_guard<std::mutex> lock(queue_->mutex_);
   if (granted_) {
-    line_->used_bytes_ -= bytes_;
+    queue_->used_bytes_ -= bytes_;
   } else {
-    line_->waiting_.erase(place_);
+    queue_->waiting_.erase(place_);
   }
-  line_->GrantWaiting();
+  queue_->GrantWaiting();
 }
 
 bool ByteQueue::Claim::IsInDemand() const {
-  const std::lock_guard<std::mutex> lock(line_->mutex_);
-  return !line_->waiting_.empty();
+  const std::lock_guard<std::mutex> lock(queue_->mutex_);
+  return !queue_->waiting_.empty();
 }
 
 void ByteQueue::Claim::Lower(size_t bytes) {
   CHECK(granted_);
   if (bytes >= bytes_) return;
-  const std::lock_guard<std::mutex> lock(line_->mutex_);
-  line_->used_bytes_ -= std::exchange(bytes_, bytes) - bytes;
-  line_->GrantWaiting();
+  const std::lock_guard<std::mutex> lock(queue_->mutex_);
+  queue_->used_bytes_ -= std::exchange(bytes_, bytes) - bytes;
+  queue_->GrantWaiting();
 }
 
 std::unique_ptr<ByteQueue::Claim> ByteQueue::Ask(size_t bytes, uint64_t* turn,
@@ -41,7 +41,7 @@ std::unique_ptr<ByteQueue::Claim> ByteQueue::Ask(size_t bytes, uint64_t* turn,
     claim->granted_ = true;
     return claim;
   }
-  // Claims that gave up have moved the asker's turn too, so it must not lie beyond the line's end.
+  // Claims that gave up have moved the asker's turn too, so it must not lie beyond the queue's end.
   const uint64_t end =
       waiting_.empty() ? turn_ : waiting_.rbegin()->first + waiting_.rbegin()->second->bytes_;
   const uint64_t own_turn = std::clamp(*turn, turn_, end);

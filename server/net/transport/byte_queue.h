@@ -21,16 +21,16 @@ namespace rasputin::server {
 
 class ByteQueue {
  public:
-  // It gives its bytes back, or leaves the line, when it is destroyed.
+  // It gives its bytes back, or leaves the queue, when it is destroyed.
   class Claim {
    public:
-    Claim(ByteQueue* line, size_t bytes) : line_(line), bytes_(bytes) {}
+    Claim(ByteQueue* queue, size_t bytes) : queue_(queue), bytes_(bytes) {}
     Claim(const Claim&) = delete;
     ~Claim();
 
     bool granted() const { return granted_; }
     size_t bytes() const { return bytes_; }
-    // Returns whether any claim waits in the same line.
+    // Returns whether any claim waits in the same queue.
     bool IsInDemand() const;
     // Gives back all that exceeds `bytes`. The claim must have been granted.
     void Lower(size_t bytes);
@@ -38,7 +38,7 @@ class ByteQueue {
    private:
     friend class ByteQueue;
 
-    ByteQueue* const line_;
+    ByteQueue* const queue_;
     size_t bytes_;
     std::atomic<bool> granted_{false};
     // These two are valid while the claim waits.
@@ -49,7 +49,7 @@ class ByteQueue {
   explicit ByteQueue(size_t bytes_max) : bytes_max_(bytes_max) {}
 
   // If the claim is not granted at once, `on_granted` runs when it is. That happens on any thread,
-  // and it must not use the line. Each connection keeps its own `turn`, which is 0 at first.
+  // and it must not use the queue. Each connection keeps its own `turn`, which is 0 at first.
   std::unique_ptr<Claim> Ask(size_t bytes, uint64_t* turn, std::function<void()> on_granted);
   // Returns a granted claim, or null if the bytes do not fit at present.
   std::unique_ptr<Claim> TryToTake(size_t bytes);

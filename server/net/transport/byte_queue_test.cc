@@ -16,11 +16,11 @@ namespace {
 class ByteQueueTest : public ::testing::Test {
  protected:
   bool Ask(const std::string& name, size_t bytes) {
-    claims_[name] = line_.Ask(bytes, &turns_[name[0]], [this, name] { granted_ += name; });
+    claims_[name] = queue_.Ask(bytes, &turns_[name[0]], [this, name] { granted_ += name; });
     return claims_[name]->granted();
   }
 
-  ByteQueue line_{100};
+  ByteQueue queue_{100};
   std::string granted_;
   std::map<char, uint64_t> turns_;
   std::map<std::string, std::unique_ptr<ByteQueue::Claim>> claims_;
@@ -31,7 +31,7 @@ TEST_F(ByteQueueTest, AClaimWaitsUntilAllOfItFits) {
   EXPECT_FALSE(claims_["a1"]->IsInDemand());
   EXPECT_FALSE(Ask("a2", 60));
   EXPECT_FALSE(Ask("a3", 10)) << "small claims must not starve a large one";
-  EXPECT_EQ(line_.TryToTake(10), nullptr);
+  EXPECT_EQ(queue_.TryToTake(10), nullptr);
   EXPECT_TRUE(claims_["a1"]->IsInDemand());
   claims_["a1"]->Lower(41);
   EXPECT_EQ(granted_, "");
@@ -40,7 +40,7 @@ TEST_F(ByteQueueTest, AClaimWaitsUntilAllOfItFits) {
 }
 
 TEST_F(ByteQueueTest, AClaimBeyondTheWholeRoomIsGrantedAlone) {
-  EXPECT_EQ(line_.TryToTake(500), nullptr);
+  EXPECT_EQ(queue_.TryToTake(500), nullptr);
   EXPECT_TRUE(Ask("a1", 1));
   EXPECT_FALSE(Ask("b1", 500));
   EXPECT_FALSE(Ask("c1", 1));

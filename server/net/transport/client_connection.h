@@ -42,7 +42,7 @@ class ClientConnection final : public Connection {
   // With `report`, the hook `written` is called when the socket has taken all messages. It learns
   // for how long they have waited for room there.
   void Send(absl::Cord message, bool report);
-  // The socket is full once it holds so many bytes that it has not begun to send.
+  // The socket is full once it holds this many bytes that it has not begun to send.
   void LimitUnsent(size_t bytes) { socket().LimitUnsentBytes(static_cast<int>(bytes)); }
   void CloseAt(consensus::Instant at) { WakeAt(closes_at_ = at); }
 

@@ -61,12 +61,12 @@ constexpr int kNodeReadsMax = 16;
 constexpr size_t kYieldingSliceBytes = 1 << 10;
 constexpr int kWritesMax = 4;
 constexpr size_t kGatheredBytes = 512 << 10;
-// An etcd port may have thousands of slow clients. Each of them keeps so much waiting here, and so
-// much in the kernel.
+// An etcd port may have thousands of slow clients. Each of them keeps at most these amounts waiting
+// here and in the kernel.
 constexpr size_t kEtcdPortGatheredBytes = 128 << 10;
 constexpr size_t kCopiedGatheredBytes = 32 << 10;
 constexpr int kEtcdPortKernelBytes = 256 << 10;
-// An etcd port has no limit for streams, so it reads no further while so many frames are queued.
+// An etcd port has no limit for streams, so it reads no further while this many frames are queued.
 constexpr size_t kEtcdPortQueuedFramesMax = 4096;
 // Only a sender that provokes frames and never reads them exceeds its streams' needs by this much.
 constexpr size_t kSpareQueuedFrames = 16384;

@@ -6,7 +6,8 @@
 // port of a keyspace, an *etcd port*, windows are small and open only by OpenWindow.
 //
 // Streams send in laps, in which each has one turn. The incremental priorities of nghttp2 would put
-// every new stream before one that has sent a frame, so many short calls would starve a long one.
+// every new stream before one that has sent a frame, so a long call would starve behind many short
+// ones.
 //
 // The class belongs to the socket side of its queue. The methods that nghttp2 triggers must not
 // close the connection.
@@ -48,8 +49,9 @@ struct StreamState {
   uint64_t data_bytes = 0;    // All that has arrived in DATA frames.
   size_t withheld_bytes = 0;  // They have arrived, but the window has not been reopened for them.
   uint64_t sent_bytes = 0;    // All that has left in DATA frames.
-  size_t untranslated_bytes = 0;    // They wait to be encoded for the writer.
-  size_t covered_bytes = 0;         // So much of its input has room elsewhere, and does not count.
+  size_t untranslated_bytes = 0;  // They wait to be encoded for the writer.
+  // This much of its input has room elsewhere, and does not count.
+  size_t covered_bytes = 0;
   size_t counted_bytes = 0;         // The stream's part of buffered_bytes().
   size_t counted_unsent_bytes = 0;  // Its part of Connection::unsent_bytes().
   size_t turn_bytes = 0;            // What it has sent since it last waited for a lap.
@@ -75,7 +77,8 @@ class Connection : public Watcher {
     // A connection between nodes is urgent, has larger windows, and ends when the other side has
     // been silent for 15 s although it was pinged.
     bool between_nodes = false;
-    uint32_t streams_max = 0;  // The other side may open so many at a time, except at an etcd port.
+    // The other side may open this many at a time, except at an etcd port.
+    uint32_t streams_max = 0;
   };
 
   Connection(Socket socket, const Options& options);

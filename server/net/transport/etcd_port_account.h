@@ -19,7 +19,7 @@ namespace rasputin::server {
 
 class EtcdPortAccount {
  public:
-  // `door` must outlive the account. If it is null, no method may be called.
+  // `etcd_port` must outlive the account. If it is null, no method may be called.
   explicit EtcdPortAccount(EtcdPortBudget* etcd_port) : etcd_port_(etcd_port) {}
 
   // Takes the connection's present numbers. The last report must have 0 for both.
@@ -37,7 +37,7 @@ class EtcdPortAccount {
   bool ReviewReader(EtcdPortStream* stream, uint64_t mark, consensus::Instant now);
 
  private:
-  // A stream may leave so much unread for ever.
+  // A stream may leave this much unread for ever.
   static constexpr size_t kUnwatchedOutputBytes = 4 << 10;
 
   EtcdPortBudget* const etcd_port_;

@@ -18,7 +18,7 @@ namespace rasputin::server {
 inline constexpr size_t kFreeRequestBytes = 2 << 10;
 
 struct EtcdPortBudget {
-  // Larger requests have a line of their own, so that a burst of them delays no usual one.
+  // Larger requests have a queue of their own, so that a burst of them delays no usual one.
   static constexpr size_t kUsualRequestBytes = 64 << 10;
 
   explicit EtcdPortBudget(size_t memory_bytes)

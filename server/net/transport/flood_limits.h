@@ -4,8 +4,8 @@
 // of frame, and it grows with the useful traffic. The class reads the frames' headers itself,
 // because nghttp2 has no callback for the frames that it ignores.
 //
-// An *unauthenticated connection* is a connection without an admitted call. server/README.md lists
-// the limits. The class has no clock and closes nothing. It is not thread-safe.
+// An *unauthenticated connection* has had no admitted call. server/README.md lists the limits. The
+// class has no clock and closes nothing. It is not thread-safe.
 
 #ifndef RASPUTIN_SERVER_NET_TRANSPORT_FLOOD_LIMITS_H_
 #define RASPUTIN_SERVER_NET_TRANSPORT_FLOOD_LIMITS_H_
@@ -25,7 +25,7 @@ class FloodLimits {
  public:
   // An unauthenticated connection may have this many calls refused in all.
   static constexpr int kUnauthenticatedRefusalsMax = 1000;
-  // A client may waste so many calls in a second, and one more for each that is answered.
+  // A client may waste this many calls in a second, and one more for each that is answered.
   static constexpr int kWastedCallsPerSecond = 1000;
   // A connection ends when its rapid resets are so far ahead of that rate. It only yields until
   // then, because a stall of the server makes a busy client cancel thousands of calls at once.

@@ -23,7 +23,7 @@ constexpr uint32_t kStoppedSenderReviews = 3;
 constexpr uint32_t kUnreadSenderReviews = 30;
 // A sender has stopped if less than this arrives in that time.
 constexpr uint64_t kSenderProgressBytes = 16 << 10;
-// After so long without a byte, the whole client seems to have stopped.
+// After this long without a byte, the whole client seems to have stopped.
 constexpr consensus::Duration kStoppedClientTime = std::chrono::seconds(2);
 
 bool HasUnreadBytes(int fd) {
@@ -36,11 +36,11 @@ bool HasUnreadBytes(int fd) {
 void InputPacer::AskForRoom(EtcdPortStream* stream, size_t bytes, bool is_unauthenticated,
                             std::function<void()> on_granted) {
   CHECK(etcd_port_ != nullptr);
-  CHECK(stream->room == nullptr) << "a stream stands in one line at a time";
-  ByteQueue* const lines[] = {&etcd_port_->usual_requests, &etcd_port_->large_requests,
-                              &etcd_port_->requests_of_unauthenticated};
-  const size_t line = is_unauthenticated ? 2 : bytes > EtcdPortBudget::kUsualRequestBytes ? 1 : 0;
-  stream->room = lines[line]->Ask(bytes, &line_positions_[line], std::move(on_granted));
+  CHECK(stream->room == nullptr) << "a stream waits in one queue at a time";
+  ByteQueue* const queues[] = {&etcd_port_->usual_requests, &etcd_port_->large_requests,
+                               &etcd_port_->requests_of_unauthenticated};
+  const size_t queue = is_unauthenticated ? 2 : bytes > EtcdPortBudget::kUsualRequestBytes ? 1 : 0;
+  stream->room = queues[queue]->Ask(bytes, &queue_positions_[queue], std::move(on_granted));
   stream->input_reviews = 0;
 }
 

@@ -1,5 +1,4 @@
-// Makes the large requests of one connection at an etcd port wait for room in the etcd port's
-// budget.
+// Makes the large requests of one connection at an etcd port wait for room in its budget.
 //
 // A stream's window opens only when it has room, so a request that waits takes little memory. A
 // request that stops arriving loses its room to others. The class decides, and the connection sends
@@ -31,7 +30,7 @@ class InputPacer {
     kClientStopped,  // The same is true, and the connection has been parked just now.
   };
 
-  // `door` must outlive the pacer, and `fd` is the connection's socket. Without an etcd port,
+  // `etcd_port` must outlive the pacer, and `fd` is the connection's socket. Without an etcd port,
   // nothing may ask for room.
   InputPacer(EtcdPortBudget* etcd_port, int fd) : etcd_port_(etcd_port), fd_(fd) {}
 
@@ -52,7 +51,7 @@ class InputPacer {
   // connection last read any byte.
   Finding Review(EtcdPortStream* stream, consensus::Instant now, consensus::Instant heard_at);
 
-  // Takes an incomplete request of a silent client out of its line. Each such request would
+  // Takes an incomplete request of a silent client out of its queue. Each such request would
   // otherwise get room, one after the other, and leave it unused for seconds.
   static void ParkStream(EtcdPortStream* stream);
   // Returns true, once, if the client of a parked connection has been heard again.
@@ -72,8 +71,8 @@ class InputPacer {
  private:
   EtcdPortBudget* const etcd_port_;
   const int fd_;
-  int narrow_reviews_ = 0;                    // The windows stay narrow for this many more reviews.
-  std::array<uint64_t, 3> line_positions_{};  // See ByteQueue::Ask.
+  int narrow_reviews_ = 0;  // The windows stay narrow for this many more reviews.
+  std::array<uint64_t, 3> queue_positions_{};  // See ByteQueue::Ask.
   consensus::Instant parked_at_ = consensus::Instant::max();
 };
 

@@ -27,7 +27,7 @@ struct Pipe {
   int ends[2] = {-1, -1};
 };
 
-// The first stream has all the room of its line, and the second waits.
+// The first stream has all the room of its queue, and the second waits.
 class InputPacerTest : public testing::Test {
  protected:
   InputPacerTest() {

@@ -61,7 +61,7 @@ class ServerConnection final : public Connection {
     // Admits the call and returns its handler, or finishes the stream and returns null. No message
     // of the call has been read yet.
     virtual std::unique_ptr<StreamHandler> Open(ServerStream* stream) = 0;
-    // The connection is no longer an unauthenticated connection.
+    // The connection is now authenticated.
     virtual void OnAdmitted(int fd) = 0;
     // A connection reports each limit at most once.
     virtual void OnLimit(ConnectionLimit limit, const Remote& remote) = 0;
@@ -79,7 +79,7 @@ class ServerConnection final : public Connection {
     ~Owner() = default;
   };
 
-  // A socket with an etcd port has that etcd port's limit for messages, and needs `door_budget`.
+  // A socket at an etcd port has that port's limit for messages, and needs its budget.
   ServerConnection(Socket socket, const Options& options, size_t message_bytes_max, Owner* owner,
                    EtcdPortBudget* etcd_port_budget);
 
@@ -95,8 +95,7 @@ class ServerConnection final : public Connection {
   // Asks the client at `at` to use a new connection, and takes no call after `grace` more. Open
   // streams go on. It must be called before the connection is added to a queue.
   void RetireAt(consensus::Instant at, consensus::Duration grace) { closing_.RetireAt(at, grace); }
-  // Returns the memory that the connection holds if it is an unauthenticated connection, and else
-  // 0.
+  // Returns the memory that the connection holds while it is unauthenticated, and else 0.
   size_t unauthenticated_bytes() const { return unauthenticated_bytes_; }
   // Ends the connection, and tells the client which limit it has met.
   void Expel(ConnectionLimit limit);
@@ -159,7 +158,7 @@ class ServerConnection final : public Connection {
   const size_t message_bytes_max_;
   const size_t streams_max_;
   Owner* const owner_;
-  EtcdPortBudget* const etcd_port_;  // It is null unless the connection has an etcd port.
+  EtcdPortBudget* const etcd_port_;  // It is null unless the connection is at an etcd port.
   std::unique_ptr<ConnectionMemo> memo_;
   ClientFacts etcd_user_;
   StreamLists<ServerStream> streams_;

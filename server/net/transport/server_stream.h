@@ -38,8 +38,8 @@ class ServerConnection;
 // A client has this long after the trailers to end its side, before the stream is reset. Some end a
 // request in a later frame, and a proxy such as Envoy may drop an answer that a reset follows.
 inline constexpr consensus::Duration kResetDelay = std::chrono::seconds(1);
-// Clients of plain HTTP neither ping nor set deadlines. The body of a single request has so long to
-// arrive.
+// Clients of plain HTTP neither ping nor set deadlines. The body of a single request has this long
+// to arrive.
 inline constexpr consensus::Duration kTranslatedBodyTime = std::chrono::seconds(30);
 
 // What a service remembers from one call of a connection to the next, such as who is calling.
@@ -113,8 +113,7 @@ class ServerStream : public ListedStream<ServerStream>,
   void RefuseHeaders(absl::Status status);
 
   // These two tell, at any later time, what became of a stream that began as a probe. Its caller
-  // has proved who he is, so that the connection is no unauthenticated connection any more, or he
-  // was refused.
+  // was either recognized, which authenticates the connection, or refused.
   void Admit();
   void CountRefusal();
 
@@ -193,7 +192,7 @@ class ServerStream : public ListedStream<ServerStream>,
   std::unique_ptr<TranslatedOutput> translation_;  // It is null for gRPC, and after a reset.
   MethodTally* tally_ = nullptr;
   size_t final_bytes_ = 0;      // What was unsent when the stream finished.
-  uint64_t missing_bytes_ = 0;  // So much of an announced message has not come yet.
+  uint64_t missing_bytes_ = 0;  // This much of an announced message has not come yet.
   absl::Status status_;
   std::string details_;
 

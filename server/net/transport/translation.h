@@ -45,7 +45,7 @@ struct ResponsePart {
   std::string body;
   std::string failure = {};  // Says why an error stands in place of an answer that the call had.
   bool breaks_off = false;   // The response cannot go on, so its stream must be reset.
-  uint64_t rest_bytes = 0;   // So much text of the same message is known to follow.
+  uint64_t rest_bytes = 0;   // This much text of the same message is known to follow.
 };
 
 class ResponseEncoder {

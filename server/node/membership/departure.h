@@ -1,10 +1,10 @@
 // Takes the local store out of its cluster when its pod is scaled away, and brings it back.
 //
 // While the file LEAVING exists, the node has its own store decommissioned. So the program that
-// makes the file needs no right to operate the cluster. A node that starts with that file is wanted
-// again. If its store is still listed, the store becomes active once it has caught up. If it is off
-// the list, it is deleted, and the node joins as a new store. That loses nothing, because the meta
-// range takes only stores without replicas off the list, and never lists an id again.
+// makes the file needs no permission to operate the cluster. A node that starts with that file is
+// wanted again. If its store is still listed, the store becomes active once it has caught up. If it
+// is off the list, it is deleted, and the node joins as a new store. That loses nothing, because
+// the meta range takes only stores without replicas off the list, and never lists an id again.
 //
 // A further store leaves with the first one. If its node has given it up, it leaves and then ends.
 // Without the file, nothing happens: a store that an operator has removed stays out of service.

@@ -21,12 +21,12 @@ namespace rasputin::server {
 
 namespace {
 
-constexpr char kHoldFile[] = "HOLD";
+constexpr char kPauseFile[] = "HOLD";
 constexpr char kReleaseFile[] = "RELEASE";
 
-// A file that cannot be read counts as a hold at `prepared`, since a raise cannot be undone.
-uint32_t LoadHold(consensus::log::SegmentDirectory* log, uint32_t prepared) {
-  const absl::StatusOr<std::string> content = log->ReadFile(kHoldFile);
+// A file that cannot be read counts as a pause at `prepared`, since a raise cannot be undone.
+uint32_t LoadPause(consensus::log::SegmentDirectory* log, uint32_t prepared) {
+  const absl::StatusOr<std::string> content = log->ReadFile(kPauseFile);
   if (absl::IsNotFound(content.status())) return 0;
   if (content.ok() && content->size() > range::kFileChecksumBytes) {
     const std::string digits = content->substr(range::kFileChecksumBytes);
@@ -42,13 +42,13 @@ uint32_t LoadHold(consensus::log::SegmentDirectory* log, uint32_t prepared) {
 }
 
 // A release removes the file, because that works on a full disk too.
-absl::Status SaveHold(consensus::log::SegmentDirectory* log, uint32_t version) {
+absl::Status SavePause(consensus::log::SegmentDirectory* log, uint32_t version) {
   if (version == 0) {
-    const absl::Status removed = log->Remove(kHoldFile);
+    const absl::Status removed = log->Remove(kPauseFile);
     return absl::IsNotFound(removed) ? absl::OkStatus() : removed;
   }
   const std::string digits = absl::StrCat(version);
-  return log->ReplaceFile(kHoldFile, absl::StrCat(range::FileChecksum(digits), digits));
+  return log->ReplaceFile(kPauseFile, absl::StrCat(range::FileChecksum(digits), digits));
 }
 
 // The first release that finds a format stays in the file. Only an error message depends on it.
@@ -65,7 +65,7 @@ void VersionRecorder::Open(const storage::v1::StoreManifest& manifest,
   RecordedVersions found;
   found.prepared = range::VersionOrFirst(manifest.format());
   found.in_force = range::VersionOrFirst(manifest.cluster_version());
-  found.held_at = LoadHold(log, found.prepared);
+  found.held_at = LoadPause(log, found.prepared);
   NoteRelease(log, found.prepared);
   LOG_IF(INFO, found.prepared < range::kNewestClusterVersion)
       << "The store has cluster version " << found.in_force << ", and this program knows "
@@ -84,14 +84,14 @@ void VersionRecorder::Record(uint32_t prepared, uint32_t in_force) {
 
 void VersionRecorder::Hold(uint32_t version) {
   const std::lock_guard<std::mutex> lock(mutex_);
-  wanted_hold_ = version;
-  if (!writing_) BeginWantedHold();
+  wanted_pause_ = version;
+  if (!writing_) BeginWantedPause();
 }
 
-void VersionRecorder::BeginWantedHold() {
-  writing_ = wanted_hold_.has_value() &&
-             scheduler_->Add([this, version = *wanted_hold_] { WriteHold(version); });
-  wanted_hold_.reset();
+void VersionRecorder::BeginWantedPause() {
+  writing_ = wanted_pause_.has_value() &&
+             scheduler_->Add([this, version = *wanted_pause_] { WritePause(version); });
+  wanted_pause_.reset();
 }
 
 RecordedVersions VersionRecorder::recorded() const {
@@ -121,11 +121,11 @@ void VersionRecorder::Write(uint32_t prepared, uint32_t in_force) {
   EndWrite(after);
 }
 
-void VersionRecorder::WriteHold(uint32_t version) {
+void VersionRecorder::WritePause(uint32_t version) {
   const RecordedVersions before = recorded();
   const absl::Status status = version == before.held_at && before.write_error.empty()
                                   ? absl::OkStatus()
-                                  : SaveHold(log_, version);
+                                  : SavePause(log_, version);
   RecordedVersions after = before;
   after.write_error = absl::CHexEscape(status.message());
   if (status.ok()) after.held_at = version;
@@ -143,7 +143,7 @@ void VersionRecorder::WriteHold(uint32_t version) {
 void VersionRecorder::EndWrite(const RecordedVersions& after) {
   const std::lock_guard<std::mutex> lock(mutex_);
   recorded_ = after;
-  BeginWantedHold();
+  BeginWantedPause();
 }
 
 }  // namespace rasputin::server

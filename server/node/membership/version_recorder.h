@@ -1,7 +1,7 @@
 // Writes cluster versions into the manifest of the open store, in the background.
 //
-// It keeps two more files beside the manifest. HOLD has the version at
-// which an operator holds the cluster. RELEASE tells older programs which release opens the store.
+// It keeps two more files beside the manifest. HOLD has the version at which an operator has paused
+// upgrades. RELEASE tells older programs which release opens the store.
 //
 // A failed write stops nothing: it is reported, and the front end asks again. Nobody else writes
 // the manifest while the store is open. The class is thread-safe.
@@ -34,17 +34,17 @@ class VersionRecorder final : public VersionPort {
 
  private:
   void Write(uint32_t prepared, uint32_t in_force);
-  void WriteHold(uint32_t version);
+  void WritePause(uint32_t version);
   void EndWrite(const RecordedVersions& after);
   // The caller must hold the mutex.
-  void BeginWantedHold();
+  void BeginWantedPause();
 
   WorkScheduler* const scheduler_;
   consensus::log::SegmentDirectory* log_ = nullptr;
   mutable std::mutex mutex_;  // It is never held during a write.
   RecordedVersions recorded_;
   bool writing_ = false;
-  std::optional<uint32_t> wanted_hold_;
+  std::optional<uint32_t> wanted_pause_;
 };
 
 }  // namespace rasputin::server

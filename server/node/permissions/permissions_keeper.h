@@ -37,7 +37,7 @@ class PermissionsKeeper final : public PermissionsPort {
   // whenever the node has become another store by then.
   void Load(const storage::v1::StoreManifest& manifest);
   // Replaces Load for a store that has run before. A missing file then counts as a damaged one, so
-  // that root need not wait for the meta range, which he may have come to repair.
+  // that root need not wait for the meta range, which it may have come to repair.
   void LoadAtRestart(const storage::v1::StoreManifest& manifest);
 
   void OnPermissions(PermissionsUpdate update) override;
@@ -68,7 +68,7 @@ class PermissionsKeeper final : public PermissionsPort {
   PermissionsCopy copy_;  // After Load, only `enforcer_` uses it.
   bool failing_ = false;  // The last write failed. Only `saver_` uses it.
 
-  mutable std::mutex mutex_;  // Guards the members below. Nobody holds it while he works.
+  mutable std::mutex mutex_;  // Guards the members below. Nobody holds it during the work.
   std::condition_variable wake_enforcer_;
   std::condition_variable wake_saver_;
   std::vector<PermissionsUpdate> updates_;

@@ -36,7 +36,7 @@ class SnapshotFolder final : public SnapshotFiles,
   const std::string path_;
   const std::function<DiskSpace()> space_;
   const std::optional<uint64_t> free_bytes_min_;
-  std::atomic<uint64_t> promised_bytes_{0};  // The open files are expected to grow by so much.
+  std::atomic<uint64_t> promised_bytes_{0};  // The open files are expected to grow by this much.
 };
 
 }  // namespace rasputin::server

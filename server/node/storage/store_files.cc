@@ -20,11 +20,11 @@ bool IsStoreFile(const std::string& folder, const std::string& name) {
   static const LazyRE2 kOfState = {
       R"((CURRENT|FORMAT|IDENTITY|LOCK|LOG|OWNER|(MANIFEST|OPTIONS|SYNCED)-\d+))"
       R"((\.new|\.old(\.\d+)?|\.dbtmp)?|\d{6,}\.(sst|log|dbtmp)(\.trash)?|staged|bulk(\.probe)?)"};
-  static const LazyRE2 kOfBulk = {R"(OWNER(\.new)?|RESERVE|\d+)"};
+  static const LazyRE2 kOfBlobs = {R"(OWNER(\.new)?|RESERVE|\d+)"};
   if (folder.ends_with("/log")) return RE2::FullMatch(name, *kOfLog);
   if (folder.ends_with("/state")) return RE2::FullMatch(name, *kOfState);
   CHECK(folder.ends_with("/state/bulk")) << folder;
-  return RE2::FullMatch(name, *kOfBulk);
+  return RE2::FullMatch(name, *kOfBlobs);
 }
 
 bool OutlivesStore(const std::string& name) {

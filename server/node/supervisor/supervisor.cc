@@ -27,7 +27,7 @@ namespace rasputin::server {
 namespace {
 
 constexpr std::chrono::seconds kRestartPauseMin(1);
-// A child that has run for so long starts again after the shortest pause.
+// A child that has run for this long starts again after the shortest pause.
 constexpr std::chrono::seconds kRestartPauseMax(30);
 // The children of a killed supervisor may need this long to let go of their ports.
 constexpr std::chrono::seconds kPortPatience(3);

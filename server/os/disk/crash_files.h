@@ -21,7 +21,7 @@ namespace rasputin::server {
 
 class CrashFiles final : public range::CrashJournal {
  public:
-  // A kill may hit an innocent entry, but hardly the same one so often.
+  // A kill may hit an innocent entry, but hardly the same one this often.
   static constexpr int kCrashesMax = 3;
 
   // `log` is the folder at `path`, and must outlive the object. Crashes count only as long as

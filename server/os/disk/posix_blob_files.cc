@@ -57,7 +57,7 @@ constexpr uint64_t kSyncBytes = 16 << 20;
 // Bytes that come faster than this are a *stream*. Only its newest part stays in the page cache.
 constexpr uint64_t kStreamBytesPerMs = 32 << 10;
 constexpr uint64_t kStreamKeptBytes = 64 << 20;
-// Beyond so many waiting loads, a read waits for the disk itself.
+// Beyond this many waiting loads, a read waits for the disk itself.
 constexpr size_t kLoadsMax = 256;
 constexpr uint64_t kDirectAlignment = 4096;
 

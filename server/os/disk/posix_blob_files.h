@@ -20,7 +20,7 @@ namespace rasputin::server {
 
 class PosixBlobFiles : public kv::BlobFiles {
  public:
-  // About so many files are kept open.
+  // About this many files are kept open.
   static constexpr size_t kOpenFilesMax = 64;
 
   // The parent of the folder must exist before the first append. See kv::BlobOptions::queue_bytes.

@@ -26,7 +26,7 @@ void PreferHugePages(uint64_t bytes);
 // for a while. It is not thread-safe.
 class FreePageTrimmer {
  public:
-  // Pages are returned once they have stayed free during so many calls of Trim.
+  // Pages are returned once they have stayed free during this many calls of Trim.
   static constexpr int kTrimsPerWindow = 20;
 
   // Call this at a steady pace. It leaves at most about `kept_bytes_max`.

@@ -28,7 +28,7 @@ namespace rasputin::server {
 
 class Isolation {
  public:
-  // A pause of this node or an election may look the same for so long.
+  // A pause of this node or an election may look the same for this long.
   static constexpr consensus::Duration kPatience = std::chrono::seconds(3);
 
   struct View {

@@ -35,7 +35,7 @@ using inspection::v1::InspectRequest;
 constexpr char kGetOverviewPath[] = "/rasputin.admin.v1.ClusterService/GetOverview";
 constexpr char kGetHeatMapPath[] = "/rasputin.admin.v1.ClusterService/GetHeatMap";
 
-// Of the past of a store that dies, the console's first map lacks at most so much.
+// When a store dies, the console's first map lacks at most this much of its past.
 constexpr std::chrono::seconds kHeatMemoryPeriod(30);
 constexpr std::chrono::seconds kTlsRetryPeriod(1);
 // A handover or a split may hide a leader from one survey.

@@ -28,7 +28,7 @@ bool Supports(uint64_t id, const SurveyedStore& holder) {
 }
 
 // Returns an answering store whose lease `id` supports, or 0. Then `id` lives.
-uint64_t WitnessOf(const Survey& survey, uint64_t id, uint64_t besides = 0) {
+uint64_t StoreThatHears(const Survey& survey, uint64_t id, uint64_t besides = 0) {
   for (const SurveyedStore& store : survey.stores) {
     if (store.id() != besides && Supports(id, store)) return store.id();
   }
@@ -43,9 +43,9 @@ struct Evidence {
 
   void Add(const Survey& survey, const SurveyedStore& store) {
     const inspection::v1::Health& health = store.answer.health();
-    const bool is_gone = store.contact == Contact::kAbsent ||
-                         store.contact == Contact::kOtherSide ||
-                         (store.contact == Contact::kSilent && WitnessOf(survey, store.id()) == 0);
+    const bool is_gone =
+        store.contact == Contact::kAbsent || store.contact == Contact::kOtherSide ||
+        (store.contact == Contact::kSilent && StoreThatHears(survey, store.id()) == 0);
     if (is_gone || health.shard_hung() || health.disk_stalled()) {
       down.insert(store.id());
     } else if (!health.has_store()) {
@@ -111,7 +111,7 @@ std::string DescribeLostMajorities(const Survey& survey, const Outages& outages,
                                    const std::set<uint64_t>& stores) {
   std::set<uint64_t> gone;
   for (const uint64_t id : outages.silent_stores) {
-    if (WitnessOf(survey, id, /*besides=*/survey.own_store_id) == 0) gone.insert(id);
+    if (StoreThatHears(survey, id, /*besides=*/survey.own_store_id) == 0) gone.insert(id);
   }
   std::set<uint64_t> lost;
   for (const SurveyedRange& range : survey.ranges) {
@@ -157,11 +157,11 @@ admin::v1::Problem DescribeSilence(const Survey& survey, const SurveyedStore& st
                      store.failure, ".", DescribeLostMajorities(survey, outages, ids)));
   }
   for (const uint64_t id : ids) {
-    const uint64_t witness = WitnessOf(survey, id, /*besides=*/survey.own_store_id);
-    if (witness == 0) continue;
+    const uint64_t hearer = StoreThatHears(survey, id, /*besides=*/survey.own_store_id);
+    if (hearer == 0) continue;
     return MakeProblem("store-silent/still-heard", store.id(),
                        absl::StrCat(name, " does not answer store ", survey.own_store_id,
-                                    ", but store ", witness, " still hears it."));
+                                    ", but store ", hearer, " still hears it."));
   }
   const std::string text = absl::StrCat(name, " does not answer: ", store.failure, ".",
                                         DescribeLostMajorities(survey, outages, ids));
@@ -195,8 +195,9 @@ void DescribeSilentStores(const Survey& survey, const SurveyedNode& node, const 
   }
   for (const SurveyedStore* store : node) {
     if (outages.silent_stores.count(store->id()) == 0) continue;
-    const bool has_ended = store->contact == Contact::kSilent && !store->declared_lost &&
-                           WitnessOf(survey, store->id(), /*besides=*/survey.own_store_id) == 0;
+    const bool has_ended =
+        store->contact == Contact::kSilent && !store->declared_lost &&
+        StoreThatHears(survey, store->id(), /*besides=*/survey.own_store_id) == 0;
     problems->push_back(running != nullptr && has_ended
                             ? DescribeSilenceBeside(survey, *store, *running, outages)
                             : DescribeSilence(survey, *store, {store->id()}, outages));
@@ -363,7 +364,7 @@ std::vector<std::vector<uint64_t>> ListWorkingVoters(const Survey& survey) {
   // The asking store's own lease outlasts the death of those that support it.
   for (const SurveyedStore& store : survey.stores) {
     if (store.contact == Contact::kSilent &&
-        WitnessOf(survey, store.id(), /*besides=*/survey.own_store_id) == 0)
+        StoreThatHears(survey, store.id(), /*besides=*/survey.own_store_id) == 0)
       evidence.down.insert(store.id());
   }
   std::vector<std::vector<uint64_t>> voters;

@@ -46,7 +46,8 @@ void LineQueue::Count(int64_t wall_us, const AccessLine& line) {
   Advance(wall_us);
   auto key = std::make_tuple(line.principal, line.call, line.outcome);
   if (groups_.count(key) == 0) {
-    // Strangers leave half of the allowance, so that they cannot hide the refusals of users.
+    // Unauthenticated callers leave half of the allowance, so that they cannot hide the refusals of
+    // users.
     if (groups_allowed_ > (line.principal.empty() ? kAllowanceMax / 2 : 0)) {
       --groups_allowed_;
       groups_[key].latest.count = 0;

@@ -19,7 +19,8 @@ namespace rasputin::server {
 
 class TokenUses {
  public:
-  // The caller must have shown the token's secret, so that strangers cannot fill the table.
+  // The caller must have shown the token's secret, so that unauthenticated callers cannot fill the
+  // table.
   void Note(absl::string_view id, int64_t now_seconds);
   // Lists the tokens that expire within their notice and were used within as long, the earliest
   // first. The notice is a tenth of a token's life, and at most 14 days, so a token that is rotated
