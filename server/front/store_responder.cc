@@ -38,7 +38,7 @@ Response Success(const Message& message) {
 StoreResponder::StoreResponder(const FrontOptions* options, StorePort* store,
                                const DecisionLog* decisions, ClusterVersion* version,
                                RealTimeOrder* order, const Coordinator* coordinator,
-                               TicketQueues* turns, const RevisionPins* pins,
+                               TicketQueues* tickets, const RevisionPins* pins,
                                AutopilotReports autopilot,
                                OnPermissionsChange on_permissions_change)
     : options_(options),
@@ -47,7 +47,7 @@ StoreResponder::StoreResponder(const FrontOptions* options, StorePort* store,
       version_(version),
       order_(order),
       coordinator_(coordinator),
-      turns_(turns),
+      tickets_(tickets),
       pins_(pins),
       autopilot_(std::move(autopilot)),
       on_permissions_change_(std::move(on_permissions_change)) {}
@@ -87,7 +87,7 @@ Response StoreResponder::Answer(const ClockReading& now, ForwardKind kind,
 void StoreResponder::AnswerLater(const ClockReading& now, ForwardKind kind,
                                  const range::RangeRequest& request,
                                  range::Completion* completion) {
-  if (kind == ForwardKind::kTurn) return turns_->Submit(now, request.body, completion);
+  if (kind == ForwardKind::kTurn) return tickets_->Submit(now, request.body, completion);
   const std::optional<range::ReplicaChange> change = DecodeReplicaChange(request.body);
   if (!change.has_value()) {
     return completion->Done(
@@ -98,7 +98,7 @@ void StoreResponder::AnswerLater(const ClockReading& now, ForwardKind kind,
 
 std::optional<Response> StoreResponder::Defer(const ClockReading& now,
                                               const range::RangeRequest& request) {
-  return turns_->reservations().Defer(now.boot, request);
+  return tickets_->reservations().Defer(now.boot, request);
 }
 
 Response StoreResponder::DescribeStatus(const ClockReading& now) const {

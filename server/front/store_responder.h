@@ -49,7 +49,7 @@ class StoreResponder final : public StoreRequestHandler {
   // All pointers must outlive the responder.
   StoreResponder(const FrontOptions* options, StorePort* store, const DecisionLog* decisions,
                  ClusterVersion* version, RealTimeOrder* order, const Coordinator* coordinator,
-                 TicketQueues* turns, const RevisionPins* pins, AutopilotReports autopilot,
+                 TicketQueues* tickets, const RevisionPins* pins, AutopilotReports autopilot,
                  OnPermissionsChange on_permissions_change);
 
   range::Response Answer(const ClockReading& now, ForwardKind kind,
@@ -79,7 +79,7 @@ class StoreResponder final : public StoreRequestHandler {
   ClusterVersion* const version_;
   RealTimeOrder* const order_;
   const Coordinator* const coordinator_;
-  TicketQueues* const turns_;
+  TicketQueues* const tickets_;
   const RevisionPins* const pins_;
   const AutopilotReports autopilot_;
   const OnPermissionsChange on_permissions_change_;

@@ -89,7 +89,7 @@ class StoreResponderTest : public ::testing::Test {
                             &version_,
                             /*order=*/nullptr,
                             /*coordinator=*/nullptr,
-                            /*turns=*/nullptr,
+                            /*tickets=*/nullptr,
                             /*pins=*/nullptr,
                             Reports(),
                             [](const auto& change) { return change; }};

@@ -139,7 +139,7 @@ TEST_F(CallCheckTest, CertificatesOfOneKeyAreNotConfused) {
   EXPECT_EQ(Who(same_key), "web");
 }
 
-// etcd issue 12385 reported an expired token as a missing right, so clients did not renew it.
+// etcd issue 12385 reported an expired token as a missing permission, so clients did not renew it.
 TEST_F(CallCheckTest, AcceptedCredentialsEndWithTheirTimeRecordOrUser) {
   storage::v1::AccessBook revoked = BookOf({});
   revoked.clear_tokens();

@@ -23,7 +23,7 @@ class Principal final : public Sight {
 
   // Makes the anonymous principal.
   Principal() : Principal(Proof::kNone, Caller(), nullptr) {}
-  // `named` gives the user and the credential. `rights` is null if the node has no copy yet.
+  // `named` gives the user and the credential. `permissions` is null if the node has no copy yet.
   Principal(Proof proof, Caller named, const Permissions* permissions);
   Principal(const Principal&) = delete;
   Principal& operator=(const Principal&) = delete;

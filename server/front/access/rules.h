@@ -58,7 +58,7 @@ enum class Demand : uint8_t {
   kReadKeyspace,
   kWriteKeyspace,
   // The front end judges the calls of etcd's API, by the grants with which they began. So they end
-  // when their caller loses a right. A stream that takes many requests also ends when he gains one.
+  // when their caller loses a permission. A stream of many requests also ends when he gains one.
   kEtcdCall,
   kEtcdStream,
 };

@@ -227,7 +227,7 @@ TEST(Rules, KnowEveryFieldOfEveryRequest) {
   for (const char* path : kRpcPaths) {
     // The front end judges these on the messages that it executes.
     if (std::find(of_etcd.begin(), of_etcd.end(), path) != of_etcd.end()) continue;
-    // OTLP and Prometheus need a right to a whole collection, which a header names.
+    // OTLP and Prometheus need a permission for a whole collection, which a header names.
     const Demand demand = RowOf(*FindRpc(path)).rule.demand;
     if (demand == Demand::kExport || demand == Demand::kReadMetrics) continue;
     const auto* method = google::protobuf::DescriptorPool::generated_pool()->FindMethodByName(

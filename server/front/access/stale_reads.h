@@ -1,5 +1,4 @@
-// Refuses the stale reads in a request, for a caller whose permissions may have been revoked
-// unnoticed.
+// Refuses the stale reads in a request, for a caller whose revocation the node may have missed.
 //
 // A node that is cut off learns of no revocation. Most calls then fail by themselves, because they
 // need the leader of a range. The others are stale reads, which any replica answers from what it
@@ -16,7 +15,7 @@
 
 namespace rasputin::server {
 
-// For so long after a node was last in touch with the others, it may serve stale reads.
+// For this long after a node was last in touch with the others, it may serve stale reads.
 inline constexpr int64_t kStaleReadSeconds = 60;
 
 // Returns UNAVAILABLE if the request is a stale read. Those of a pipeline are removed from it, and

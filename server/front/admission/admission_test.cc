@@ -101,7 +101,7 @@ TEST_F(AdmissionTest, ARefusedRequestIsTriedAgainWhileTheClientWaits) {
 TEST_F(AdmissionTest, OnlySoManyRefusedOnesOfACollectionWaitToBeTriedAgain) {
   FrontOptions options = RangeOf(1);
   options.parked_requests_max = 2;
-  options.lined_requests_max = 0;
+  options.queued_requests_max = 0;
   Open(options, 1);
   std::deque<FakeCall> parked(2);
   for (FakeCall& call : parked) StartSet(1, &call);

@@ -35,7 +35,7 @@ struct TransactionCounters {
   uint64_t groups = 0;  // These two count the groups that were committed, and their members.
   uint64_t grouped = 0;
   uint64_t votes_forgotten = 0;
-  uint64_t answers_repeated = 0;  // Counts prepares that found the request's answer at the home.
+  uint64_t answers_repeated = 0;  // Counts prepares that found an answer at the primary.
   uint64_t lock_free_reads = 0;   // These two count branches without writes.
   uint64_t locked_reads = 0;
   uint64_t queued = 0;   // Counts waits for another transaction of this node.
@@ -67,7 +67,7 @@ struct TimeseriesCounters {
   uint64_t samples_journaled = 0;
   uint64_t samples_bypassed = 0;  // These have left out the journal for a reader of changes.
   uint64_t pieces_handed_over = 0;
-  uint64_t journal_bytes = 0;  // So much waits at present in the lanes that this store leads.
+  uint64_t journal_bytes = 0;  // This much waits at present in the lanes that this store leads.
 };
 
 // Counts what this node did for objects; see server/front/services/objects/README.md.

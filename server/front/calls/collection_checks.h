@@ -23,7 +23,7 @@ bool IsOfUsers(type::v1::CollectionType type);
 // Returns the user keys between a client's bounds, which are names if the type has items.
 CollectionInterval IntervalOf(const type::v1::Collection& collection, const std::string& start,
                               const std::string& end);
-// Returns the keys that a hold of any interval must cover too: the journal of time series [C-52].
+// Returns the keys that must be protected with any interval: the journal of time series [C-52].
 std::optional<CollectionInterval> JournalIntervalOf(const type::v1::Collection& collection);
 // Returns the user key that an operator means. If the type has items, `key` is a name unless it has
 // the form of an item key.

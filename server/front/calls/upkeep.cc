@@ -14,7 +14,7 @@ namespace rasputin::server {
 
 namespace {
 
-// In each period a store looks at about so many of the ranges that had not changed at the last
+// In each period a store looks at about this many of the ranges that had not changed at the last
 // look.
 constexpr size_t kQuietPerPeriod = 128;
 constexpr Duration kUpkeepReadDuration = std::chrono::seconds(5);

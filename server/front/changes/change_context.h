@@ -32,9 +32,9 @@ class ChangeContext {
  protected:
   const SubscriptionOptions& options() const { return options_->subscriptions; }
   SubscriptionCounters& counters() const { return counters_->subscriptions; }
-  Duration hold_duration() const { return options_->history.subscription_hold; }
+  Duration protection_duration() const { return options_->history.subscription_hold; }
   Duration checkpoint_period() const {
-    return std::min(options().checkpoint_period, hold_duration() / 4);
+    return std::min(options().checkpoint_period, protection_duration() / 4);
   }
   bool IsMemoryFull() const { return counters().bytes > options().memory_bytes; }
 
@@ -49,10 +49,10 @@ class ChangeContext {
 };
 
 // Returns how much longer than range::kWaitMax each of `count` requests waits for news, so that the
-// node repeats only some hundred of them a second. `turn` spreads their ends.
-inline Duration ExtraWait(uint64_t count, uint64_t turn) {
+// node repeats only some hundred of them a second. `serial` spreads their ends.
+inline Duration ExtraWait(uint64_t count, uint64_t serial) {
   const uint64_t longest_ms = std::min<uint64_t>(3 * count, 20'000);
-  const std::chrono::milliseconds wait(longest_ms - longest_ms * (turn % 64) / 128);
+  const std::chrono::milliseconds wait(longest_ms - longest_ms * (serial % 64) / 128);
   return std::max<Duration>(wait - range::kWaitMax, Duration::zero());
 }
 

@@ -15,7 +15,7 @@ using kv::ChangePosition;
 using kv::EncodedChange;
 
 void ChangeLog::Append(std::vector<EncodedChange> changes, ChangePosition end) {
-  CHECK(!(end < end_)) << "a mark never falls";
+  CHECK(!(end < end_)) << "a checkpoint never falls";
   responses_.clear();
   for (EncodedChange& change : changes) {
     bytes_ += change.MemoryBytes();

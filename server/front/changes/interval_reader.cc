@@ -139,7 +139,7 @@ void IntervalReader::Read() {
 
 Duration IntervalReader::NextExtraWait() const {
   const SubscriptionCounters& node = counters();
-  return std::min(ExtraWait(node.feeds + pieces_.size(), node.reads), hold_duration() / 16);
+  return std::min(ExtraWait(node.feeds + pieces_.size(), node.reads), protection_duration() / 16);
 }
 
 void IntervalReader::Send(const std::string& start, Piece* piece) {

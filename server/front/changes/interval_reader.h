@@ -2,7 +2,7 @@
 //
 // The interval is divided into *pieces*, each within one range and with a position of its own. The
 // reader follows splits and merges, chooses the replicas, and has silent ranges closed. It reads
-// only when asked to, and keeps no hold. It is not thread-safe.
+// only when asked to, and protects no history. It is not thread-safe.
 
 #ifndef RASPUTIN_SERVER_FRONT_CHANGES_INTERVAL_READER_H_
 #define RASPUTIN_SERVER_FRONT_CHANGES_INTERVAL_READER_H_

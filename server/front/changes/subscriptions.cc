@@ -62,9 +62,9 @@ struct Subscriptions::Subscriber {
   Subscriber(CallId id, Request wanted, ProtectedTimestamps* protections, Duration lasts)
       : id(id),
         request(std::move(wanted)),
-        hold(protections, HoldFor::kSubscription,
-             {request.interval, request.also_held.value_or(request.interval)}, lasts,
-             request.late_samples) {}
+        protection(protections, ProtectionFor::kSubscription,
+                   {request.interval, request.also_held.value_or(request.interval)}, lasts,
+                   request.late_samples) {}
 
   // Returns null if the subscriber has none at present.
   const IntervalReader* reader() const {
@@ -73,8 +73,8 @@ struct Subscriptions::Subscriber {
 
   const CallId id;
   Request request;
-  ProtectedTimestamps::Hold hold;
-  ChangePosition position;  // Its version is 0 until the hold is taken.
+  ProtectedTimestamps::Protection protection;
+  ChangePosition position;  // Its version is 0 until the history is protected.
   Feed* feed = nullptr;
   // With `by_key` over several ranges, this takes the place of the feed for good. Only it knows
   // which changes above `position` were sent.
@@ -114,13 +114,13 @@ Task<RangeAnswer> Subscriptions::Add(CallId id, Request request, Instant deadlin
   ++counters().open;
   counters().bytes += MemoryOf(request);
   subscribers_[id] =
-      std::make_unique<Subscriber>(id, std::move(request), protections_, hold_duration());
+      std::make_unique<Subscriber>(id, std::move(request), protections_, protection_duration());
   Subscriber* const subscriber = Find(id);
 
   deadline = std::min(deadline, scheduler_->now().boot + options().unavailable_after);
   const uint64_t renames = router_->renames();
   AnswerOr<uint64_t> checkpoint =
-      co_await subscriber->hold.Take(subscriber->request.after, deadline);
+      co_await subscriber->protection.Take(subscriber->request.after, deadline);
   // The deadline was not the client's, who may succeed at another node.
   if (checkpoint.outcome() == Outcome::kDeadlineExceeded)
     checkpoint.response.outcome = Outcome::kNotLeader;
@@ -168,8 +168,8 @@ void Subscriptions::End(Subscriber* subscriber, const RangeAnswer& failure) {
 }
 
 void Subscriptions::EndAfterFailure(Subscriber* subscriber, RangeAnswer failure) {
-  protections_->Explain(scheduler_->now(), &subscriber->hold, subscriber->position.checkpoint(),
-                        &failure);
+  protections_->Explain(scheduler_->now(), &subscriber->protection,
+                        subscriber->position.checkpoint(), &failure);
   End(subscriber, failure);
 }
 
@@ -412,20 +412,20 @@ void Subscriptions::Review(Subscriber* subscriber) {
   // A lag that grows faster than time passes comes from a step of the wall clock.
   const Duration lost =
       std::min(lag - subscriber->least_lag, scheduler_->now().boot - subscriber->least_lag_at);
-  const bool stalled =
-      subscriber->awaits_resume && scheduler_->now().boot - subscriber->sent_at > hold_duration();
+  const bool stalled = subscriber->awaits_resume &&
+                       scheduler_->now().boot - subscriber->sent_at > protection_duration();
   const bool retained =
       static_cast<uint64_t>(lag / std::chrono::milliseconds(1)) < subscriber->request.retention_ms;
-  if (stalled || (lost > hold_duration() && !retained)) {
+  if (stalled || (lost > protection_duration() && !retained)) {
     ++counters().too_slow;
     const std::string message = absl::StrCat(
         "the subscriber is too slow: it is ", Seconds(lag), " behind, and took its last response ",
         Seconds(scheduler_->now().boot - subscriber->sent_at), " ago; history is held for ",
-        Seconds(hold_duration()),
+        Seconds(protection_duration()),
         " (--subscription-hold-seconds): begin with a new snapshot, and read faster");
     return End(subscriber, RefusedAnswer(Outcome::kHistoryGone, message));
   }
-  subscriber->hold.Advance(checkpoint);
+  subscriber->protection.Advance(checkpoint);
   // A client that does not read must not make the others pause.
   FreeUnwritten(subscriber);
   if (++subscriber->quiet_ticks < 2) return;

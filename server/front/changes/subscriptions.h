@@ -49,7 +49,7 @@ class Subscriptions : public ChangeContext {
   Subscriptions(const ChangeContext& context, Page page, Ended ended);
   ~Subscriptions();
 
-  // Adds a subscriber, takes its hold by the deadline, and sends the first response. Whatever
+  // Adds a subscriber, protects its history by the deadline, and sends the first response. Whatever
   // becomes of the task, Remove must follow it.
   Task<RangeAnswer> Add(CallId id, Request request, Instant deadline);
   // Reports that the client can take another response. This and Remove ignore unknown ids.
@@ -92,8 +92,7 @@ class Subscriptions : public ChangeContext {
 
   // Ticks twice in a checkpoint period while there are subscribers.
   Task<> KeepTicking();
-  // Ends a subscriber that is too slow. Otherwise it moves the hold, and sends a checkpoint if one
-  // is due.
+  // Ends a subscriber that is too slow. Else it moves the protection, and sends a due checkpoint.
   void Review(Subscriber* subscriber);
 
   const Page page_;

@@ -24,7 +24,7 @@ using range::Outcome;
 using storage::v1::WatchResult;
 
 // A client's deadline began before its request left, so an answer needs a whole round trip to beat
-// it. A watch without news therefore ends so much earlier, or after a third of a short time.
+// it. A watch without news therefore ends this much earlier, or after a third of a short time.
 constexpr Duration kRoundTripReserve = std::chrono::milliseconds(700);
 
 // Estimates a watch with its request, which copies the bounds several times.

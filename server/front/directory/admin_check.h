@@ -19,8 +19,8 @@ struct Administrator {
   std::string credential_id;  // The id of the token, or the key id of the certificate.
 };
 
-// Answers with kOk, with kFailedPrecondition if the credential or the right is gone, or with the
-// outcome of a failed read. It sees every change that was committed before the task began.
+// Answers with kOk, with kFailedPrecondition if the credential or the permission is gone, or with
+// the outcome of a failed read. It sees every change that was committed before the task began.
 Task<RangeAnswer> CheckAdministrator(Administrator who, Instant deadline, MetaClient* meta);
 
 }  // namespace rasputin::server

@@ -94,7 +94,7 @@ void ClusterVersion::Save(const admin::v1::StoreVersion& wanted) {
     told_of_hold_ = true;
     return Hold(wanted.held_at());
   }
-  // An automatic attempt may have asked this store before it was told of the hold.
+  // An automatic attempt may have asked this store before it was told of the pause.
   const bool by_itself = wanted.prepared() > wanted.in_force() && wanted.held_at() == 0;
   if (by_itself && Holds()) return Record(wanted.in_force(), wanted.in_force());
   Record(wanted.prepared(), wanted.in_force());
@@ -115,7 +115,7 @@ bool ClusterVersion::Holds() const {
 }
 
 void ClusterVersion::Hold(uint32_t version) {
-  // A late request must not replace the hold of a later version by a void one.
+  // A late request must not replace the pause of a later version by a void one.
   if (versions_ == nullptr || (version != 0 && version < Recorded().prepared)) return;
   const bool unchanged = version == hold_begun_at_ && version == Recorded().held_at;
   hold_begun_at_ = version;

@@ -1,7 +1,7 @@
 // Knows the cluster version at this store, and has it written into the manifest.
 //
 // The version never falls, so what this class knows is a lower bound. The class also keeps the
-// store's copy of an operator's hold, which is void once the store has prepared a higher version.
+// store's copy of an operator's pause, which is void once the store has prepared a higher version.
 // It is not responsible for finishing a rolling upgrade (upgrader.h), and is not thread-safe.
 
 #ifndef RASPUTIN_SERVER_FRONT_DIRECTORY_CLUSTER_VERSION_H_
@@ -39,13 +39,13 @@ class ClusterVersion : public FrontPart {
   // Begins to write both versions into the manifest, unless this program does not know them.
   void Record(uint32_t prepared, uint32_t in_force);
   // Begins to save what another store asks for. Describe shows whether that has happened.
-  // - If `wanted.prepared` is 0, it places a hold at `wanted.held_at`, or ends it if that is 0.
+  // - If `wanted.prepared` is 0, it places a pause at `wanted.held_at`, or ends it if that is 0.
   // - Otherwise it records both versions. A holding store prepares only if `wanted.held_at` is set,
-  //   which means that an operator overrides the hold.
+  //   which means that an operator overrides the pause.
   void Save(const admin::v1::StoreVersion& wanted);
-  // Returns whether the store neither holds nor has been told about a hold since its start.
+  // Returns whether the store neither has nor has been told about a pause since its start.
   bool MayHaveMissedHold() const;
-  // In that case, this begins to save a hold that another store has.
+  // In that case, this begins to save a pause that another store has.
   void AdoptHold(uint32_t version);
   // UpgradeOptions::finish_after counts from this call.
   void Start(const ClockReading& now) { started_ = now.boot; }

@@ -16,7 +16,7 @@
 
 namespace rasputin::server {
 
-// Stores have so long to write a file, and are asked about it at this interval.
+// Stores have this long to write a file, and are asked about it at this interval.
 inline constexpr Duration kSaveDuration = std::chrono::seconds(5);
 inline constexpr Duration kSavePause = std::chrono::milliseconds(100);
 

@@ -54,7 +54,7 @@ Task<AnswerOr<UpgradePause::Result>> UpgradePause::Drive(
   const auto listed = co_await meta_->ReadStores(listed_by);
   StorePoll poll(options_, scheduler_, dispatcher_, listed.ok() ? *listed : cached);
   co_await poll.Survey(deadline);
-  // If all have missed a raise, they have prepared it, and so refuse the hold.
+  // If all have missed a raise, they have prepared it, and so refuse the pause.
   uint32_t version = version_->in_force();
   for (const auto& store : poll.stores()) version = std::max(version, store.version().in_force());
 

@@ -1,6 +1,6 @@
-// Places and ends an operator's hold, which keeps the cluster version from rising by itself.
+// Places and ends an operator's pause, which keeps the cluster version from rising by itself.
 //
-// The meta range may be led by the old program, so each store saves the hold for itself. One store
+// The meta range may be led by the old program, so each store saves the pause for itself. One store
 // is enough, because the version rises only when all have prepared it, and a holding store prepares
 // only for an operator (cluster_version.h). The class is not thread-safe.
 
@@ -32,7 +32,7 @@ class UpgradePause : public FrontPart {
   // `cached` stores are asked if the meta range is silent. It goes on if the caller is cancelled.
   Task<AnswerOr<Result>> Change(bool release, std::vector<type::v1::StoreDescriptor> cached,
                                 Instant deadline);
-  // Copies the hold from another store, if this one may have missed it. So the hold outlives the
+  // Copies the pause from another store, if this one may have missed it. So the pause outlives the
   // stores that were told of it.
   Task<> Adopt();
 

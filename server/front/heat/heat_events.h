@@ -19,7 +19,7 @@ namespace rasputin::server::heat_map {
 
 class HeatEvents {
  public:
-  // Each of the two lists keeps so many events.
+  // Each of the two lists keeps this many events.
   static constexpr size_t kKeptMax = 1024;
 
   // Adds an event that has no time yet. `key` is the full key that decides its row.

@@ -12,7 +12,7 @@
 namespace rasputin::server::heat_map {
 namespace {
 
-// Looking one range up takes about as long as visiting so many in key order.
+// Looking one range up takes about as long as visiting this many in key order.
 constexpr size_t kVisitsPerLookup = 8;
 
 bool IsEmpty(const range::RangeTally& tally) { return tally.reads == 0 && tally.writes == 0; }

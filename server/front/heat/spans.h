@@ -31,7 +31,7 @@ struct Span {
   absl::string_view start;
   absl::string_view end;
   Counts counts{};
-  double ranges = 0;  // About so many ranges had this load. It is 0 if there was no load.
+  double ranges = 0;  // About this many ranges had this load. It is 0 if there was no load.
 
   void AddLoad(const Span& other);
 };

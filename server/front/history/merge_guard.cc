@@ -40,8 +40,7 @@ bool WouldLoseHistory(const CloseResult& range, const CloseResult& other) {
 }
 
 // Returns true if a holder of `range` has no protected timestamp in `other`. The horizon of `other`
-// may then pass his version between the check and the merge, for example because a retention moves
-// on.
+// may then pass his version between the check and the merge, as a retention moves on.
 bool MayLoseHistory(const CloseResult& range, const CloseResult& other) {
   const auto& holds = range.window().holds();
   const auto& others = other.window().holds();

@@ -32,8 +32,7 @@ class MergeGuard : public FrontPart {
 
   Task<AnswerOr<Pair<storage::v1::CloseResult>>> ReadWindows(Pair<range::RangeDescriptor> ranges,
                                                              Instant deadline);
-  // Places the guard's protected timestamps, and judges. Returns nullopt if the windows must be
-  // read again.
+  // Protects the windows, and judges them. Returns nullopt if they must be read again.
   Task<std::optional<RangeAnswer>> Guard(Pair<range::RangeDescriptor> ranges,
                                          Pair<storage::v1::CloseResult> windows, Instant deadline);
 

@@ -79,9 +79,9 @@ RangeAnswer JudgePosition(uint64_t after, uint64_t present) {
 
 }  // namespace
 
-ProtectedTimestamps::Hold::Hold(ProtectedTimestamps* protections, HoldFor reader,
-                                std::vector<CollectionInterval> intervals, Duration lasts,
-                                bool late_samples)
+ProtectedTimestamps::Protection::Protection(ProtectedTimestamps* protections, ProtectionFor reader,
+                                            std::vector<CollectionInterval> intervals,
+                                            Duration lasts, bool late_samples)
     : protections_(protections),
       reader_(reader),
       intervals_(std::move(intervals)),
@@ -89,7 +89,7 @@ ProtectedTimestamps::Hold::Hold(ProtectedTimestamps* protections, HoldFor reader
       period_(std::min(protections->history_.renewal_period, std::max(lasts, kLastsMin) / 3)),
       duration_(period_ + std::max(lasts, kLastsMin)) {}
 
-void ProtectedTimestamps::Hold::Advance(uint64_t from) {
+void ProtectedTimestamps::Protection::Advance(uint64_t from) {
   if (!taken_ || from <= from_) return;
   from_ = from;
   // A subscriber that gets on has not needed what an operator has ended.
@@ -97,14 +97,14 @@ void ProtectedTimestamps::Hold::Advance(uint64_t from) {
   protections_->SetRunning(this, true);
 }
 
-void ProtectedTimestamps::Hold::SetStalled(const ClockReading& now, bool stalled) {
+void ProtectedTimestamps::Protection::SetStalled(const ClockReading& now, bool stalled) {
   if (stalled == stalled_since_.has_value()) return;
   stalled_since_ = stalled ? std::optional(now.boot) : std::nullopt;
   if (!stalled && promise_.has_value()) protections_->SetRunning(this, true);
 }
 
-void ProtectedTimestamps::Hold::LingerFor(Duration time) {
-  CHECK(reader_ == HoldFor::kScan && intervals_.size() == 1);
+void ProtectedTimestamps::Protection::LingerFor(Duration time) {
+  CHECK(reader_ == ProtectionFor::kScan && intervals_.size() == 1);
   lingers_ = time;
 }
 
@@ -128,61 +128,64 @@ bool ProtectedTimestamps::IsTooOld(const ClockReading& now, uint64_t version) co
   return AgeOf(now, version) > history_.hold_age_max;
 }
 
-Task<AnswerOr<uint64_t>> ProtectedTimestamps::Take(Hold* hold, uint64_t from, Instant deadline) {
-  CHECK(!hold->renewal_.has_value()) << "only a hold that has failed is taken again";
+Task<AnswerOr<uint64_t>> ProtectedTimestamps::Take(Protection* protection, uint64_t from,
+                                                   Instant deadline) {
+  CHECK(!protection->renewal_.has_value()) << "only a protection that has failed is taken again";
   const bool is_snapshot = from == 0;
-  hold->from_ = is_snapshot ? store_->ClockVersion(now()) : from;
+  protection->from_ = is_snapshot ? store_->ClockVersion(now()) : from;
   // A version that is too old for a protected timestamp may still lie within the retention.
-  SetWished(hold, !IsTooOld(now(), hold->from_));
-  SetRunning(hold, true);
-  const Instant renew_at = now().boot + hold->period_;
-  hold->renewal_ = renewals_.emplace(renew_at, hold);
+  SetWished(protection, !IsTooOld(now(), protection->from_));
+  SetRunning(protection, true);
+  const Instant renew_at = now().boot + protection->period_;
+  protection->renewal_ = renewals_.emplace(renew_at, protection);
   if (renew_at < next_round_) {
     next_round_ = renew_at;
     round_moved_.NotifyAll();
   }
 
-  const RangeAnswer answer = co_await Place(hold, is_snapshot, deadline);
+  const RangeAnswer answer = co_await Place(protection, is_snapshot, deadline);
   if (!answer.ok()) {
-    Release(hold);
+    Release(protection);
     co_return answer;
   }
-  SetWished(hold, false);
-  if (!IsTooOld(now(), hold->from_)) MakePromise(hold);
-  hold->taken_ = true;
-  co_return hold->from_;
+  SetWished(protection, false);
+  if (!IsTooOld(now(), protection->from_)) MakePromise(protection);
+  protection->taken_ = true;
+  co_return protection->from_;
 }
 
-Task<RangeAnswer> ProtectedTimestamps::Place(Hold* hold, bool is_snapshot, Instant deadline) {
-  RangeCloser::Request request = RequestWithHold(is_snapshot ? hold->from_ : 0);
+Task<RangeAnswer> ProtectedTimestamps::Place(Protection* protection, bool is_snapshot,
+                                             Instant deadline) {
+  RangeCloser::Request request = ProtectingRequest(is_snapshot ? protection->from_ : 0);
   request.await_locks = is_snapshot;
-  const auto closed = co_await closer_->Close(hold->intervals_, std::move(request), deadline);
+  const auto closed = co_await closer_->Close(protection->intervals_, std::move(request), deadline);
   if (!closed.ok()) co_return closed;
-  const RangeAnswer settled = Settle(hold, is_snapshot, *closed);
+  const RangeAnswer settled = Settle(protection, is_snapshot, *closed);
   if (!settled.ok()) co_return settled;
 
   if (!is_snapshot || !closed->floors_differ) co_return RangeAnswer();
   // [T-18] Otherwise a write that begins after the answer could get a version below it.
-  SetWished(hold, true);
-  co_return co_await closer_->Close(hold->intervals_, RequestWithHold(closed->floor), deadline);
+  SetWished(protection, true);
+  co_return co_await closer_->Close(protection->intervals_, ProtectingRequest(closed->floor),
+                                    deadline);
 }
 
-RangeAnswer ProtectedTimestamps::Settle(Hold* hold, bool is_snapshot,
+RangeAnswer ProtectedTimestamps::Settle(Protection* protection, bool is_snapshot,
                                         const RangeCloser::Result& closed) {
-  if (LearnEnds(closed.ended_before)) tasks_.Spawn(Send(hold->intervals_));
-  SetWished(hold, false);
-  if (is_snapshot) hold->from_ = closed.floor;
+  if (LearnEnds(closed.ended_before)) tasks_.Spawn(Send(protection->intervals_));
+  SetWished(protection, false);
+  if (is_snapshot) protection->from_ = closed.floor;
 
   RangeAnswer refusal;
-  if (!is_snapshot && IsDisowned(hold->from_, closed)) {
-    refusal = RefuseDisowned(hold->from_, closed);
-  } else if (hold->from_ < closed.horizon) {
+  if (!is_snapshot && IsDisowned(protection->from_, closed)) {
+    refusal = RefuseDisowned(protection->from_, closed);
+  } else if (protection->from_ < closed.horizon) {
     refusal = HistoryGone(closed.horizon, "");
-    Explain(now(), hold, hold->from_, &refusal);
+    Explain(now(), protection, protection->from_, &refusal);
   }
   // This takes the protected timestamp back from the ranges. Without it, a client that asks again
   // and again would keep all history from now on.
-  if (!refusal.ok()) tasks_.Spawn(Send(hold->intervals_));
+  if (!refusal.ok()) tasks_.Spawn(Send(protection->intervals_));
   return refusal;
 }
 
@@ -190,89 +193,91 @@ Task<AnswerOr<RangeCloser::Result>> ProtectedTimestamps::Poll(uint64_t collectio
                                                               uint64_t until, Duration lasts,
                                                               Instant deadline) {
   SweepBooks();
-  Hold hold(this, HoldFor::kBackup, {{collection, "", ""}}, lasts, /*late_samples=*/true);
+  Protection protection(this, ProtectionFor::kBackup, {{collection, "", ""}}, lasts,
+                        /*late_samples=*/true);
   const bool begins = after == 0;
   if (begins) until = std::max(until, store_->ClockVersion(now()));
-  hold.from_ = begins ? until : after;
-  SetWished(&hold, !IsTooOld(now(), hold.from_));
-  SetRunning(&hold, true);
-  RangeCloser::Request request = RequestWithHold(until);
+  protection.from_ = begins ? until : after;
+  SetWished(&protection, !IsTooOld(now(), protection.from_));
+  SetRunning(&protection, true);
+  RangeCloser::Request request = ProtectingRequest(until);
   request.await_locks = true;
-  const auto polled = co_await closer_->Close(hold.intervals_, std::move(request), deadline);
+  const auto polled = co_await closer_->Close(protection.intervals_, std::move(request), deadline);
   if (!polled.ok()) co_return polled;
-  const RangeAnswer settled = Settle(&hold, begins, *polled);
+  const RangeAnswer settled = Settle(&protection, begins, *polled);
   if (!settled.ok()) co_return settled;
-  if (!IsTooOld(now(), hold.from_)) MakePromise(&hold);
+  if (!IsTooOld(now(), protection.from_)) MakePromise(&protection);
   co_return polled;
 }
 
-void ProtectedTimestamps::Release(Hold* hold) {
-  SetWished(hold, false);
-  const std::optional<Promise> promise = std::exchange(hold->promise_, std::nullopt);
+void ProtectedTimestamps::Release(Protection* protection) {
+  SetWished(protection, false);
+  const std::optional<Promise> promise = std::exchange(protection->promise_, std::nullopt);
   if (promise.has_value()) {
-    ended_scans_.push_back(
-        {hold->intervals_[0].collection, *promise, std::min(hold->lingers_, hold->duration_)});
+    ended_scans_.push_back({protection->intervals_[0].collection, *promise,
+                            std::min(protection->lingers_, protection->duration_)});
   }
-  const bool is_counted =
-      hold->reader_ == HoldFor::kScan || hold->reader_ == HoldFor::kSubscription;
-  if (promise.has_value() || (hold->running_ && is_counted)) {
-    released_.insert(released_.end(), hold->intervals_.begin(), hold->intervals_.end());
+  const bool is_counted = protection->reader_ == ProtectionFor::kScan ||
+                          protection->reader_ == ProtectionFor::kSubscription;
+  if (promise.has_value() || (protection->running_ && is_counted)) {
+    released_.insert(released_.end(), protection->intervals_.begin(), protection->intervals_.end());
     has_released_.NotifyAll();
   }
-  SetRunning(hold, false);
-  if (hold->renewal_.has_value()) renewals_.erase(*hold->renewal_);
-  hold->renewal_.reset();
+  SetRunning(protection, false);
+  if (protection->renewal_.has_value()) renewals_.erase(*protection->renewal_);
+  protection->renewal_.reset();
 }
 
-void ProtectedTimestamps::SetWished(Hold* hold, bool wished) {
-  if (std::exchange(hold->wished_, wished) == wished) return;
-  for (const CollectionInterval& interval : hold->intervals_) {
+void ProtectedTimestamps::SetWished(Protection* protection, bool wished) {
+  if (std::exchange(protection->wished_, wished) == wished) return;
+  for (const CollectionInterval& interval : protection->intervals_) {
     Book& book = books_[interval.collection];
-    if (!hold->late_samples_) book.prompt_wishes += wished ? 1 : -1;
+    if (!protection->late_samples_) book.prompt_wishes += wished ? 1 : -1;
     if (wished) {
-      book.wished_from.insert(hold->from_);
-      book.wished_durations.insert(hold->duration_);
+      book.wished_from.insert(protection->from_);
+      book.wished_durations.insert(protection->duration_);
     } else {
-      book.wished_from.erase(book.wished_from.find(hold->from_));
-      book.wished_durations.erase(book.wished_durations.find(hold->duration_));
+      book.wished_from.erase(book.wished_from.find(protection->from_));
+      book.wished_durations.erase(book.wished_durations.find(protection->duration_));
     }
   }
 }
 
-void ProtectedTimestamps::SetRunning(Hold* hold, bool running) {
-  if (std::exchange(hold->running_, running) == running) return;
+void ProtectedTimestamps::SetRunning(Protection* protection, bool running) {
+  if (std::exchange(protection->running_, running) == running) return;
   std::set<uint64_t> collections;
-  for (const CollectionInterval& interval : hold->intervals_) {
+  for (const CollectionInterval& interval : protection->intervals_) {
     if (!collections.insert(interval.collection).second) continue;
-    std::map<HoldFor, uint64_t>& counts = books_[interval.collection].running;
+    std::map<ProtectionFor, uint64_t>& counts = books_[interval.collection].running;
     if (running) {
-      ++counts[hold->reader_];
-    } else if (--counts.at(hold->reader_) == 0) {
-      counts.erase(hold->reader_);
+      ++counts[protection->reader_];
+    } else if (--counts.at(protection->reader_) == 0) {
+      counts.erase(protection->reader_);
     }
   }
 }
 
-void ProtectedTimestamps::MakePromise(Hold* hold) {
+void ProtectedTimestamps::MakePromise(Protection* protection) {
   // Polls are frequent and wait for no renewal, so those of a whole period share a promise.
-  const bool polls = hold->reader_ == HoldFor::kBackup;
-  const Duration step = polls ? hold->period_ : history_.renewal_period / kEndsPerPeriod;
-  const Instant end = RoundDown(now().boot + hold->duration_ + (polls ? Duration() : step), step);
+  const bool polls = protection->reader_ == ProtectionFor::kBackup;
+  const Duration step = polls ? protection->period_ : history_.renewal_period / kEndsPerPeriod;
+  const Instant end =
+      RoundDown(now().boot + protection->duration_ + (polls ? Duration() : step), step);
   const Instant in_use_until = std::min(end, now().boot + UseDuration());
-  const Promise promise = {end, hold->from_};
-  for (const CollectionInterval& interval : hold->intervals_) {
+  const Promise promise = {end, protection->from_};
+  for (const CollectionInterval& interval : protection->intervals_) {
     Book& book = books_[interval.collection];
-    if (hold->reader_ == HoldFor::kSnapshot) {
+    if (protection->reader_ == ProtectionFor::kSnapshot) {
       book.snapshot_until = std::max(book.snapshot_until, in_use_until);
     }
     if (polls) book.backup_until = std::max(book.backup_until, in_use_until);
-    if (!hold->late_samples_) book.prompt_until = std::max(book.prompt_until, end);
-    if (hold->reader_ != HoldFor::kScan) {
+    if (!protection->late_samples_) book.prompt_until = std::max(book.prompt_until, end);
+    if (protection->reader_ != ProtectionFor::kScan) {
       book.Add(promise);
       continue;
     }
-    if (hold->promise_.has_value()) Withdraw(interval.collection, *hold->promise_);
-    hold->promise_ = promise;
+    if (protection->promise_.has_value()) Withdraw(interval.collection, *protection->promise_);
+    protection->promise_ = promise;
     book.scan_promises.insert(promise);
   }
 }
@@ -309,23 +314,23 @@ bool ProtectedTimestamps::LearnEnds(const std::map<uint64_t, uint64_t>& ended_be
     std::erase_if(book.scan_promises, is_ended);
     if (book.promises.empty()) book.snapshot_until = book.backup_until = Instant::min();
     book.prompt_until = Instant::min();
-    for (const auto& [renew_at, hold] : renewals_) {
+    for (const auto& [renew_at, protection] : renewals_) {
       // Only snapshots have several intervals, and they are not renewed.
-      if (!hold->taken_ || hold->intervals_[0].collection != collection) continue;
-      if (hold->from_ >= before) {
-        if (!hold->late_samples_)
-          book.prompt_until = std::max(book.prompt_until, now().boot + hold->duration_);
+      if (!protection->taken_ || protection->intervals_[0].collection != collection) continue;
+      if (protection->from_ >= before) {
+        if (!protection->late_samples_)
+          book.prompt_until = std::max(book.prompt_until, now().boot + protection->duration_);
         continue;
       }
-      hold->ended_ = true;
-      hold->promise_.reset();
-      SetRunning(hold, false);
+      protection->ended_ = true;
+      protection->promise_.reset();
+      SetRunning(protection, false);
     }
   }
   return is_news;
 }
 
-storage::v1::HoldRequest ProtectedTimestamps::JointHold(uint64_t collection) {
+storage::v1::HoldRequest ProtectedTimestamps::JointProtection(uint64_t collection) {
   const Instant present = now().boot;
   Book& book = books_[collection];
   book.Expire(present);
@@ -346,27 +351,27 @@ storage::v1::HoldRequest ProtectedTimestamps::JointHold(uint64_t collection) {
   storage::v1::HoldReaders& readers = *request.mutable_readers();
   readers.set_store_id(self_.value());
   for (const auto& [reader, count] : book.running) {
-    if (reader == HoldFor::kScan) readers.set_scans(count);
-    if (reader == HoldFor::kSubscription) readers.set_subscriptions(count);
+    if (reader == ProtectionFor::kScan) readers.set_scans(count);
+    if (reader == ProtectionFor::kSubscription) readers.set_subscriptions(count);
   }
-  readers.set_backup(book.running.contains(HoldFor::kBackup) || book.backup_until > present);
+  readers.set_backup(book.running.contains(ProtectionFor::kBackup) || book.backup_until > present);
   request.set_late_samples(book.prompt_wishes == 0 && book.prompt_until <= present);
   const Duration expected = std::max({book.snapshot_until, book.backup_until, present}) - present;
   request.set_in_use_ms(WholeMs(book.running.empty() ? expected : UseDuration()));
   return request;
 }
 
-RangeCloser::Request ProtectedTimestamps::RequestWithHold(uint64_t at) {
+RangeCloser::Request ProtectedTimestamps::ProtectingRequest(uint64_t at) {
   RangeCloser::Request request;
   request.at = at;
-  request.hold = [this](uint64_t collection) { return JointHold(collection); };
+  request.hold = [this](uint64_t collection) { return JointProtection(collection); };
   return request;
 }
 
 Task<> ProtectedTimestamps::Send(std::vector<CollectionInterval> intervals) {
   while (true) {
     const Instant deadline = now().boot + std::max(kSendDurationMin, history_.renewal_period);
-    const auto closed = co_await closer_->Close(intervals, RequestWithHold(0), deadline);
+    const auto closed = co_await closer_->Close(intervals, ProtectingRequest(0), deadline);
     if (!LearnEnds(closed->ended_before)) co_return;
   }
 }
@@ -394,21 +399,21 @@ void ProtectedTimestamps::SweepBooks() {
 void ProtectedTimestamps::RenewDue() {
   const Instant present = now().boot;
   const Instant soon = present + renewals_.begin()->second->period_ / 2;
-  std::vector<Hold*> due;
+  std::vector<Protection*> due;
   while (!renewals_.empty() && renewals_.begin()->first <= soon) {
     due.push_back(renewals_.extract(renewals_.begin()).mapped());
   }
   std::vector<CollectionInterval> intervals;
-  for (Hold* hold : due) {
-    hold->renewal_ = renewals_.emplace(present + hold->period_, hold);
+  for (Protection* protection : due) {
+    protection->renewal_ = renewals_.emplace(present + protection->period_, protection);
     const bool stalled =
-        present - hold->stalled_since_.value_or(present) > history_.subscription_hold;
-    const bool lapses = stalled && hold->reader_ != HoldFor::kScan;
-    if (stalled && !lapses) SetRunning(hold, false);
-    hold->lapsed_ |= lapses;
-    if (lapses || hold->ended_ || IsTooOld(now(), hold->from_)) continue;
-    if (hold->taken_) MakePromise(hold);
-    intervals.insert(intervals.end(), hold->intervals_.begin(), hold->intervals_.end());
+        present - protection->stalled_since_.value_or(present) > history_.subscription_hold;
+    const bool lapses = stalled && protection->reader_ != ProtectionFor::kScan;
+    if (stalled && !lapses) SetRunning(protection, false);
+    protection->lapsed_ |= lapses;
+    if (lapses || protection->ended_ || IsTooOld(now(), protection->from_)) continue;
+    if (protection->taken_) MakePromise(protection);
+    intervals.insert(intervals.end(), protection->intervals_.begin(), protection->intervals_.end());
   }
   if (!intervals.empty()) tasks_.Spawn(Send(std::move(intervals)));
 }
@@ -475,21 +480,21 @@ RangeAnswer ProtectedTimestamps::CheckProlonging(const ClockReading& now, uint64
                    "with a new snapshot, or raise the flag or the collection's --history"));
 }
 
-void ProtectedTimestamps::Explain(const ClockReading& now, const Hold* hold, uint64_t version,
-                                  RangeAnswer* answer) const {
+void ProtectedTimestamps::Explain(const ClockReading& now, const Protection* protection,
+                                  uint64_t version, RangeAnswer* answer) const {
   if (answer->outcome() != Outcome::kHistoryGone) return;
   const api::Reason reason = answer->response.reason;
   if (reason == api::Reason::kOtherHistory || reason == api::Reason::kSwapped) return;
   std::string why;
-  if (hold != nullptr && hold->ended_) {
+  if (protection != nullptr && protection->ended_) {
     why = "an operator has ended its hold";
-  } else if (hold != nullptr && hold->lapsed_) {
+  } else if (protection != nullptr && protection->lapsed_) {
     why = absl::StrCat("the client took nothing for more than ",
                        SecondsText(history_.subscription_hold), " (--subscription-hold-seconds)");
   } else if (IsTooOld(now, version)) {
     why = absl::StrCat("no scan, snapshot or subscription may lag by more than ",
                        SecondsText(history_.hold_age_max), " (--history-age-max-seconds)");
-  } else if (hold != nullptr && hold->taken_) {
+  } else if (protection != nullptr && protection->taken_) {
     why =
         "its hold could not be renewed in time, or ranges merged as it was taken, or an operator "
         "or a full disk has ended it";

@@ -18,7 +18,7 @@ struct KeyspaceReport {
   uint64_t watches = 0;
   uint64_t watch_lag = 0;  // The slowest watch of this node is this many revisions behind.
   // These count from the start of the node.
-  uint64_t leader_changes = 0;  // The local replica has learnt of a leader so many times.
+  uint64_t leader_changes = 0;  // The local replica has learnt of a leader this many times.
   uint64_t failed_commands = 0;
   uint64_t expired_leases = 0;
   uint64_t pending_commands = 0;  // This node has sent them, and has no answer yet.

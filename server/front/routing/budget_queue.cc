@@ -17,11 +17,11 @@ struct BudgetQueue::State {
 };
 
 struct BudgetQueue::Waiter {
-  Waiter(BudgetQueue* line, CallId rank, uint64_t wanted)
-      : state(line->state_.get()),
+  Waiter(BudgetQueue* queue, CallId rank, uint64_t wanted)
+      : state(queue->state_.get()),
         place(state->waiters.emplace(rank, this)),
         amount(wanted),
-        served(line->scheduler_) {}
+        served(queue->scheduler_) {}
   ~Waiter() {
     if (is_waiting) state->waiters.erase(place);
   }

@@ -1,9 +1,9 @@
 // Lets calls wait for shares of something scarce, such as memory, with the oldest call first.
 //
 // A share is given whenever less than the capacity is held, however large it is. So a large one
-// never starves, and the line holds at most one share more than its capacity, unless they grow.
-// Whoever waits in a line must hold no share of it, or all holders could wait for each other.
-// Shares may outlive the line. The class is deterministic and not thread-safe.
+// never starves, and the queue holds at most one share more than its capacity, unless they grow.
+// Whoever waits in a queue must hold no share of it, or all holders could wait for each other.
+// Shares may outlive the queue. The class is deterministic and not thread-safe.
 
 #ifndef RASPUTIN_SERVER_FRONT_ROUTING_BUDGET_QUEUE_H_
 #define RASPUTIN_SERVER_FRONT_ROUTING_BUDGET_QUEUE_H_
@@ -38,7 +38,7 @@ class BudgetQueue {
     explicit operator bool() const { return state_ != nullptr; }
     // Changes the amount without waiting, also beyond the capacity. An empty share stays empty.
     void Resize(uint64_t amount);
-    // Returns whether others wait in the share's line.
+    // Returns whether others wait in the share's queue.
     bool IsWanted() const;
 
    private:
@@ -56,7 +56,7 @@ class BudgetQueue {
   // Returns an empty share if the caller would have to wait.
   Share TryTake(uint64_t amount);
   // Waits behind all whose rank is not higher, which usually is the id of their call. Returns an
-  // empty share if the deadline came first. The line must outlive the task.
+  // empty share if the deadline came first. The queue must outlive the task.
   Task<Share> Take(uint64_t amount, CallId rank, Instant deadline);
 
  private:

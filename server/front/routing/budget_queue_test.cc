@@ -1,4 +1,4 @@
-// Checks in which order a line serves its callers, and that no share is lost.
+// Checks in which order a queue serves its callers, and that no share is lost.
 
 #include "server/front/routing/budget_queue.h"
 
@@ -14,30 +14,30 @@
 namespace rasputin::server {
 namespace {
 
-class WaitingLines : public testing::Test {
+class BudgetQueueTest : public testing::Test {
  protected:
   Task<> Take(uint64_t amount, CallId call, Instant deadline = Instant::max()) {
-    BudgetQueue::Share share = co_await line_.Take(amount, call, deadline);
+    BudgetQueue::Share share = co_await queue_.Take(amount, call, deadline);
     shares_[call] = std::move(share);
   }
   void Settle() { scheduler_.Run(now_); }
 
   ClockReading now_;
   Scheduler scheduler_;
-  BudgetQueue line_{&scheduler_, 10};
+  BudgetQueue queue_{&scheduler_, 10};
   std::map<CallId, BudgetQueue::Share> shares_;
   TaskGroup tasks_{&scheduler_};
 };
 
-TEST_F(WaitingLines, TheOldestCallComesFirstHoweverLargeItIs) {
-  BudgetQueue::Share first = line_.TryTake(10);
+TEST_F(BudgetQueueTest, TheOldestCallComesFirstHoweverLargeItIs) {
+  BudgetQueue::Share first = queue_.TryTake(10);
   tasks_.Spawn(Take(1, 3));
   tasks_.Spawn(Take(50, 2));
   Settle();
   EXPECT_TRUE(first.IsWanted());
   EXPECT_TRUE(shares_.empty());
   first.Resize(9);
-  EXPECT_FALSE(line_.TryTake(1));
+  EXPECT_FALSE(queue_.TryTake(1));
   Settle();
   ASSERT_EQ(shares_.size(), 1u);
   EXPECT_TRUE(shares_.at(2));
@@ -46,8 +46,8 @@ TEST_F(WaitingLines, TheOldestCallComesFirstHoweverLargeItIs) {
   EXPECT_TRUE(shares_.at(3));
 }
 
-TEST_F(WaitingLines, WhoeverLeavesKeepsNothing) {
-  BudgetQueue::Share first = line_.TryTake(10);
+TEST_F(BudgetQueueTest, WhoeverLeavesKeepsNothing) {
+  BudgetQueue::Share first = queue_.TryTake(10);
   tasks_.Spawn(Take(10, 1, now_.boot + std::chrono::seconds(1)));
   tasks_.Spawn(Take(10, 2));
   tasks_.Spawn(Take(10, 3));
@@ -57,7 +57,7 @@ TEST_F(WaitingLines, WhoeverLeavesKeepsNothing) {
   EXPECT_FALSE(shares_.at(1));
   first = BudgetQueue::Share();
   tasks_.Cancel();  // One of the two has got its share, but does not know that yet.
-  EXPECT_TRUE(line_.TryTake(10));
+  EXPECT_TRUE(queue_.TryTake(10));
 }
 
 }  // namespace

@@ -106,7 +106,7 @@ void Dispatcher::Send(const ClockReading& now, RangeCall call, Done done,
   pending->began = now.boot;
   if (pending->call.patient_until != Instant::min()) {
     Patience::Begin(now, &pending->call);
-    Prolong(now, pending);  // The call may have used up its time in a line.
+    Prolong(now, pending);  // The call may have used up its time in a queue.
   }
   calls_.SetTimer(pending, pending->call.deadline);
   if (located != nullptr && now.boot < pending->call.deadline) {
@@ -161,10 +161,10 @@ void Dispatcher::SendToRange(const ClockReading& now, PendingCall* pending,
   if (pending->call.any_replica &&
       range->fence() < router_->StandingOf(range->collection_id()).fence)
     pending->route.needs_leader = true;
-  if (!lines_.empty() && !std::exchange(pending->has_turn, false) &&
-      OverloadLines::Concerns(*pending)) {
-    if (const Response* refusal = lines_.RefusalFor(pending->call))
-      return LineUp(now, pending, *refusal);
+  if (!queues_.empty() && !std::exchange(pending->is_released, false) &&
+      OverloadQueues::Concerns(*pending)) {
+    if (const Response* refusal = queues_.RefusalFor(pending->call))
+      return Enqueue(now, pending, *refusal);
   }
   const StoreId store = chooser_.ForRange(now, pending->call, *range, &pending->route);
   if (!store.IsSet()) {
@@ -312,8 +312,8 @@ void Dispatcher::OnAnswer(const ClockReading& now, PendingCall* pending, StoreId
   const bool is_led = !pending->route.at_follower && response.outcome != Outcome::kNotLeader &&
                       response.outcome != Outcome::kOutcomeUnknown;
   if (is_led && leaderless_.OnLed(pending->call.range)) OnNewLeader(pending->call.range);
-  if (!lines_.empty() && !pending->route.at_follower && !IsQueueRefusal(response)) {
-    for (PendingCall* next : lines_.OnAnswer(now.boot, pending->call))
+  if (!queues_.empty() && !pending->route.at_follower && !IsQueueRefusal(response)) {
+    for (PendingCall* next : queues_.OnAnswer(now.boot, pending->call))
       calls_.Hasten(next, now.boot);
   }
   if (IsCrowdedOut(pending->call, response)) {
@@ -410,23 +410,23 @@ void Dispatcher::OnFenced(const ClockReading& now, PendingCall* pending,
 
 void Dispatcher::OnOverloaded(const ClockReading& now, PendingCall* pending, Response response) {
   if (range::IsPaced(response)) return OnHeldUp(now, pending, std::move(response));
-  if (IsQueueRefusal(response) && OverloadLines::Concerns(*pending) &&
-      (lines_.RefusalFor(pending->call) != nullptr || calls_.IsParkingFull(pending->call))) {
-    lines_.OnRefusal(now.boot, pending->call, response);
-    return LineUp(now, pending, std::move(response));
+  if (IsQueueRefusal(response) && OverloadQueues::Concerns(*pending) &&
+      (queues_.RefusalFor(pending->call) != nullptr || calls_.IsParkingFull(pending->call))) {
+    queues_.OnRefusal(now.boot, pending->call, response);
+    return Enqueue(now, pending, std::move(response));
   }
   OnFailure(now, pending, Failure::kOverloaded, false, std::move(response));
 }
 
-void Dispatcher::LineUp(const ClockReading& now, PendingCall* pending, Response refusal) {
-  pending->unreachable = pending->has_turn = false;
-  const Instant until = OverloadLines::EndOfWait(*pending);
-  if (stopping_ || now.boot >= until || !calls_.Park(pending, options_.lined_requests_max)) {
+void Dispatcher::Enqueue(const ClockReading& now, PendingCall* pending, Response refusal) {
+  pending->unreachable = pending->is_released = false;
+  const Instant until = OverloadQueues::EndOfWait(*pending);
+  if (stopping_ || now.boot >= until || !calls_.Park(pending, options_.queued_requests_max)) {
     return calls_.Finish(pending, std::move(refusal));
   }
   pending->last_failure = std::move(refusal);
   pending->state = PendingCall::State::kBackingOff;
-  lines_.Add(now.boot, pending);
+  queues_.Add(now.boot, pending);
   calls_.SetTimer(pending, until);
 }
 
@@ -498,8 +498,8 @@ void Dispatcher::AwaitLeader(const ClockReading& now, PendingCall* pending, Inst
 }
 
 void Dispatcher::OnCallTimer(const ClockReading& now, PendingCall* pending) {
-  if (pending->in_line) {
-    lines_.Remove(pending);
+  if (pending->is_queued) {
+    queues_.Remove(pending);
     return Expire(pending);
   }
   const bool is_sent = pending->state == PendingCall::State::kSent;
@@ -611,7 +611,7 @@ bool Dispatcher::Run(const ClockReading& now) {
   };
   bool worked = false;
   if (!newly_led_.empty()) WakeNewlyLed(now);
-  for (PendingCall* probe : lines_.TakeProbes(now.boot)) calls_.Hasten(probe, now.boot);
+  for (PendingCall* probe : queues_.TakeProbes(now.boot)) calls_.Hasten(probe, now.boot);
   while (true) {
     const bool answered = local_.TakeAnswers(take_answer);
     while (PendingCall* pending = calls_.TakeDue(now)) {
@@ -627,7 +627,7 @@ bool Dispatcher::Run(const ClockReading& now) {
 
 Instant Dispatcher::NextDeadline() const {
   if (local_.HasAnswers() || !newly_led_.empty()) return Instant::min();
-  return std::min({calls_.NextDeadline(), peers_.NextDeadline(), lines_.NextDeadline()});
+  return std::min({calls_.NextDeadline(), peers_.NextDeadline(), queues_.NextDeadline()});
 }
 
 void Dispatcher::CountWaits(const ClockReading& now, WaitTally* tally) const {

@@ -120,7 +120,7 @@ class Dispatcher {
                 range::Response refusal);
   void OnOverloaded(const ClockReading& now, PendingCall* pending, range::Response response);
   // [C-65] Lets the call wait for its turn, or ends it with `refusal`.
-  void LineUp(const ClockReading& now, PendingCall* pending, range::Response refusal);
+  void Enqueue(const ClockReading& now, PendingCall* pending, range::Response refusal);
   // Handles kLocked and kClocksDiffer, which pass with time.
   void OnHeldUp(const ClockReading& now, PendingCall* pending, range::Response response);
   void OnFailure(const ClockReading& now, PendingCall* pending, api::Failure failure,
@@ -150,7 +150,7 @@ class Dispatcher {
   StoreChooser chooser_;
   const Patience patience_;
   PendingCalls calls_;
-  OverloadLines lines_;
+  OverloadQueues queues_;
   LeaderlessRanges leaderless_;
   std::set<RangeId> newly_led_;
   bool stopping_ = false;

@@ -49,8 +49,8 @@ void ForwardReceiver::OnInquiry(const ClockReading& now, StoreId from,
   port_->Reply(from, std::move(reply));
 }
 
-// Only a leader vouches for a request to its range. If any other replica takes so long, for example
-// because its disk hangs, then the leader will do better.
+// Only a leader vouches for a request to its range. If any other replica takes this long, for
+// example because its disk hangs, then the leader will do better.
 bool ForwardReceiver::WorksOn(const ClockReading& now, StoreId from, uint64_t id) const {
   const ForwardRequest* request = local_->FindForwarded(from, id);
   if (request == nullptr) return false;

@@ -51,19 +51,19 @@ struct UpgradeOptions {
   uint32_t known_version = range::kNewestClusterVersion;
   // How often the store looks at an unfinished upgrade. Zero turns that off.
   Duration period{};
-  // When the store has run for so long, it agrees that an upgrade finishes. Zero means never.
+  // When the store has run for this long, it agrees that an upgrade finishes. Zero means never.
   Duration finish_after{};
 };
 
-// Settings for holds, retention and real-time order; see server/front/history/README.md.
+// Settings for keeping history and for real-time order; see server/front/history/README.md.
 struct HistoryOptions {
   // A snapshot stays readable for this long after its last use.
   Duration snapshot_hold = std::chrono::minutes(1);
   // A subscriber may be away, and any client may take nothing, for this long.
   Duration subscription_hold = std::chrono::minutes(10);
-  // A hold is renewed after this time, or after a third of its duration if that is less.
+  // A protected timestamp is renewed after this time, or a third of its duration if that is less.
   Duration renewal_period = std::chrono::minutes(1);
-  // No hold is taken or renewed for a version that is older than this.
+  // No protected timestamp is taken or renewed for a version that is older than this.
   Duration hold_age_max = std::chrono::hours(6);
   // How often a store checks the retention of the ranges that it leads. Zero turns that off.
   Duration retention_period{};
@@ -75,7 +75,7 @@ struct HistoryOptions {
 
 // Settings for subscriptions and watches; see server/front/changes/README.md.
 struct SubscriptionOptions {
-  // An idle subscriber gets a mark this often, or four times in its hold if that is more often.
+  // An idle subscriber gets a checkpoint this often, and at least four in `subscription_hold`.
   Duration checkpoint_period = std::chrono::seconds(2);
   // A subscription ends if one of its ranges has no reachable leader for this long.
   Duration unavailable_after = std::chrono::seconds(15);
@@ -93,25 +93,24 @@ struct SubscriptionOptions {
 
 // Settings for transactions over several ranges; see server/front/transactions/README.md.
 struct TransactionOptions {
-  // After so many attempts have met locks, the ranges are asked in key order [T-15].
+  // After this many attempts have met locks, the ranges are asked in key order [T-15].
   uint32_t parallel_attempts = 1;
-  // After so many pairs of reads have differed, a branch without writes takes locks [T-16].
+  // After this many pairs of reads have differed, a branch without writes takes locks [T-16].
   uint32_t lock_free_attempts = 3;
   // A group has at most this many members [T-95].
   uint32_t group_members_max = 256;
-  // A run with this many reads gets a summary of them [T-96]. Each row of an interval counts.
+  // An interactive transaction gets a summary from this many reads on, counted in rows [T-96].
   uint32_t summary_reads_min = 32;
   // A coordinator gives an attempt up if its votes take longer. Each later step gets as long.
   Duration attempt_duration = std::chrono::seconds(4);
-  // A lock resolver leaves an attempt to a coordinator that is at work for at most this long
-  // [T-13].
+  // A lock resolver waits at most this long for a coordinator that is at work [T-13].
   Duration lock_resolver_patience = std::chrono::seconds(5);
   // Outcome rows are gathered for this long, so that one command ends many [T-12].
   Duration end_delay = std::chrono::milliseconds(20);
-  // The node refuses further transactions while it works on so many, or on so many bytes.
+  // The node refuses further transactions while it works on this many, or on this many bytes.
   uint64_t transactions_max = 16'384;
   uint64_t bytes_max = 256 << 20;
-  // Its jobs hold about so many bytes of values that they have read, besides a few each [T-112].
+  // Its jobs hold about this many bytes of values that they have read, besides a few each [T-112].
   uint64_t value_bytes_max = 256 << 20;
   uint64_t free_value_bytes = 1 << 10;
   // If this is not 0, all attempts share one client id and take at least this many sequences. Tests
@@ -137,13 +136,13 @@ struct RecordLogOptions {
 
 // Settings for objects; see server/front/services/objects/README.md.
 struct ObjectOptions {
-  // The size of the pieces of new uploads, at most 1 MiB. An object up to this size needs none.
+  // The size of the chunks of new uploads, at most 1 MiB. An object up to this size needs none.
   uint32_t piece_bytes = 1 << 20;
   // An upload ends when nothing has prolonged it for this long.
   Duration upload_duration = std::chrono::minutes(10);
   // The Put and Get streams of a node hold at most this many bytes together.
   uint64_t memory_bytes = 256 << 20;
-  // One read of a list, of an upload's pieces or of the collector takes about this many steps.
+  // One read of a list, of an upload's chunks or of the collector takes about this many steps.
   uint32_t steps_max = 4096;
   // With less free space than this and than a fifth of the disk, ended objects are not kept.
   uint64_t keep_free_bytes_min = 0;
@@ -155,9 +154,9 @@ struct TimeseriesOptions {
   uint64_t metric_series_max = 1'000'000;
   // A query is refused if its points need more memory. Only its deadline bounds series and cells.
   uint64_t query_bytes_max = 64 << 20;
-  // A query reads so many ranges at a time.
+  // A query reads this many ranges at a time.
   uint32_t query_ranges_max = 8;
-  // ListMetrics stops counting at so many series.
+  // ListMetrics stops counting at this many series.
   uint64_t listed_series_max = 4'000'000;
   // All reads of the node hold at most this many bytes of points and labels.
   uint64_t memory_bytes = 256 << 20;
@@ -165,7 +164,7 @@ struct TimeseriesOptions {
   uint32_t page_steps = 8192;
   // One roll-up command handles about this many rows.
   uint32_t roll_up_rows = 1000;
-  // A page of a range's label index lists so many series.
+  // A page of a range's label index lists this many series.
   uint32_t index_page_series = 1024;
   // A run of the journal is sealed at this age or size. Before the first, it is sealed once it has
   // taken nothing for `run_idle`.
@@ -176,7 +175,7 @@ struct TimeseriesOptions {
   uint32_t lane_series_max = 300'000;
   // One read of the journal brings about this many bytes from each run.
   uint32_t journal_page_bytes = 256 << 10;
-  // The node remembers series in so much memory. The samples of others bypass the journal.
+  // The node remembers series in this much memory. The samples of others bypass the journal.
   uint64_t known_series_bytes = 512 << 20;
 };
 
@@ -252,8 +251,8 @@ struct FrontOptions {
   // parked requests of each collection. Beyond them the client gets the refusal at once.
   uint64_t parked_requests_max = 512;
   uint64_t parked_bytes_max = 16 << 20;
-  // This many more may be parked in lines [C-65], within the same bytes.
-  uint64_t lined_requests_max = 8192;
+  // This many more may be parked in queues [C-65], within the same bytes.
+  uint64_t queued_requests_max = 8192;
   // Answers of etcd's API take about this much until their clients have them. Others wait.
   uint64_t etcd_answers_bytes_max = 512 << 20;
   // A longer response of etcd's API is measured first, and sent in parts. Tests lower this.

@@ -165,7 +165,7 @@ void PendingCalls::Unpark(PendingCall* pending) {
 }
 
 void PendingCalls::Finish(PendingCall* pending, Response response) {
-  CHECK(!pending->in_line) << "a line would keep a call that has ended";
+  CHECK(!pending->is_queued) << "a queue would keep a call that has ended";
   Unpark(pending);
   Finished& finished = finished_.emplace_back();
   finished.done = std::move(pending->done);

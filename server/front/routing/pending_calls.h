@@ -61,9 +61,9 @@ struct PendingCall {
   bool must_split = false;
   bool wrong_collection = false;
   bool parked = false;
-  bool in_line = false;      // It is parked in one of the OverloadLines.
-  bool has_turn = false;     // Its line has let it go.
-  uint64_t unled_calls = 0;  // If it is parked for lack of a leader, it counts as so many calls.
+  bool is_queued = false;    // It is parked in one of the OverloadQueues.
+  bool is_released = false;  // Its queue has let it go.
+  uint64_t unled_calls = 0;  // If it is parked for lack of a leader, it counts as this many calls.
   bool unreachable = false;
   bool fenced = false;
   bool seems_busy = false;        // The last attempt met silence or a full queue.

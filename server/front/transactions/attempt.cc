@@ -23,7 +23,7 @@ using Kind = AttemptResult::Kind;
 // Sessions admit requests from ten minutes ago to one minute ahead. Attempts are dated back to
 // about the middle, so that the coordinator's clock may be wrong in either direction.
 constexpr uint64_t kDatedBackMs = 4 * 60 * 1000;
-// If each range may use the whole size of the answer, so many with gets are asked at a time.
+// If each range may use the whole size of the answer, this many with gets are asked at a time.
 constexpr size_t kLargeReadsMax = 16;
 // This outlasts a handover of the lease, but not an election.
 constexpr Duration kLeaderSearchTime = std::chrono::milliseconds(50);
@@ -117,8 +117,7 @@ Task<AttemptResult> VotedAttempt::Decide(Plan* plan, const AnswerWatch* watch, I
   if (has_no_) {
     NoteOutcome(TxnOutcome());
   } else if (version == 0) {
-    // All votes may be yes, and a lock resolver may have seen them. So the primary must agree to
-    // abort.
+    // All votes may be yes, and a lock resolver may have seen them. So only the primary can abort.
     ruling_ = co_await resolver_->ResolvePrimary(std::move(resolve), std::move(locked_));
     NoteOutcome(ruling_.stands);
   } else {

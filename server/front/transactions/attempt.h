@@ -77,7 +77,7 @@ struct VoteOrder {
 struct AnswerWatch {
   // It sees each answer first, with the time since the request was sent.
   std::function<void(const Plan::Part& part, const RangeAnswer& answer, Duration took)> on_answer;
-  // It returns whether so many further bytes of values may be held.
+  // It returns whether this many further bytes of values may be held.
   std::function<bool(uint64_t bytes)> may_keep;
 };
 

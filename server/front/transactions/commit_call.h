@@ -16,8 +16,8 @@
 
 namespace rasputin::server {
 
-// What a read within a run has found besides its answer [T-96].
-struct RunReads {
+// What a read of an interactive transaction has found besides its answer [T-96].
+struct InteractiveReads {
   bool wants_summary = false;
   uint64_t read_version = 0;   // It stays 0 if the read has needed locks.
   uint64_t highest_floor = 0;  // No row that it has seen is newer.
@@ -30,9 +30,9 @@ struct CommitCall {
   std::optional<kv::RequestId> id;  // The client id is already masked.
   Instant deadline;
   // It has waited already [T-67], so it passes this node's other transactions.
-  bool has_turn = false;
-  // This makes the call a read within a run. It must live as long as the task of the call.
-  RunReads* run = nullptr;
+  bool has_ticket = false;
+  // This makes the call such a read. It must live as long as the task of the call.
+  InteractiveReads* interactive = nullptr;
   // The coordinator counts the transaction against its limits while a copy of this exists.
   std::shared_ptr<void> share{};
   uint64_t bytes = 0;  // The memory that the share stands for.

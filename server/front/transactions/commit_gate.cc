@@ -23,18 +23,18 @@ constexpr int64_t kPlaceCost = 4;
 // A further key counts like a value of this size.
 constexpr uint64_t kStepBytes = 1 << 10;
 constexpr uint64_t kSmallValueBytesMax = 256 << 10;
-// The first job of a line goes on when it has found full windows so often, each time another one.
+// The first job of a queue goes on when it has found full windows so often, each time another one.
 // Otherwise jobs on few ranges could starve one that needs many.
 constexpr uint32_t kObstacleChangesMax = 4;
-// The lines rest so long for each waiter that was looked at, which bounds the share of that work.
+// The queues rest this long for each waiter that was looked at, which bounds that work.
 constexpr Duration kRestPerWaiter = std::chrono::microseconds(2);
 // A job that waits for room keeps this much time for its attempt, or half of its time.
 constexpr Duration kAttemptReserve = 3 * RangeWindow::kTargetMin;
-// A line takes no job that it cannot serve in time. But a short wait does not show its rate, and a
-// short line costs little.
+// A queue takes no job that it cannot serve in time. But a short wait does not show its rate, and a
+// short queue costs little.
 constexpr Duration kTellingWait = std::chrono::milliseconds(500);
-constexpr uint64_t kShortLineJobs = 256;
-// A range that is down for longer is not just electing a leader, so its line stays short.
+constexpr uint64_t kShortQueueJobs = 256;
+// A range that is down for longer is not just electing a leader, so its queue stays short.
 constexpr Duration kElectionTimeMax = std::chrono::seconds(2);
 constexpr Duration kSweepPeriod = std::chrono::seconds(10);
 constexpr Duration kProbePause = std::chrono::milliseconds(10);
@@ -57,21 +57,21 @@ RangeAnswer RefuseAtGate(std::string message) {
 
 }  // namespace
 
-// A job that stands in a line, for as long as this object exists.
+// A job that stands in a queue, for as long as this object exists.
 struct CommitGate::Waiter {
-  Waiter(CommitGate* owner, const LineKey& key, Pass* own, uint64_t held, Flow* first_obstacle)
+  Waiter(CommitGate* owner, const QueueKey& key, Pass* own, uint64_t held, Flow* first_obstacle)
       : gate(owner), pass(own), bytes(held), obstacle(first_obstacle), called(owner->scheduler_) {
     bool is_new = false;
-    std::tie(line, is_new) = gate->lines_.try_emplace(key);
-    if (is_new) line->second.served_at = gate->admissions_;
-    position = line->second.waiters.insert(line->second.waiters.end(), this);
+    std::tie(queue, is_new) = gate->queues_.try_emplace(key);
+    if (is_new) queue->second.served_at = gate->admissions_;
+    position = queue->second.waiters.insert(queue->second.waiters.end(), this);
     Count(1);
   }
   Waiter(const Waiter&) = delete;
   ~Waiter() {
     Count(~uint64_t{0});
-    line->second.waiters.erase(position);
-    if (line->second.waiters.empty()) gate->lines_.erase(line);
+    queue->second.waiters.erase(position);
+    if (queue->second.waiters.empty()) gate->queues_.erase(queue);
   }
 
   // `sign` is 1 or, modulo 2^64, -1.
@@ -80,9 +80,9 @@ struct CommitGate::Waiter {
       usage->jobs += sign;
       usage->bytes += sign * bytes;
     };
-    add(&line->second.usage);
+    add(&queue->second.usage);
     add(&gate->waiting_);
-    if (line->first.first) add(&gate->waiting_for_down_);
+    if (queue->first.first) add(&gate->waiting_for_down_);
   }
 
   CommitGate* const gate;
@@ -92,7 +92,7 @@ struct CommitGate::Waiter {
   uint32_t obstacle_changes = 0;
   bool is_admitted = false;
   Condition called;
-  Lines::iterator line;
+  Queues::iterator queue;
   std::list<Waiter*>::iterator position;
 };
 
@@ -181,7 +181,7 @@ std::shared_ptr<CommitGate::Pass> CommitGate::PassFor(const storage::v1::Transac
   }
   // [T-11] The primary may be a key of the other branch.
   if (!transaction.otherwise().empty() && Writes(transaction, branch))
-    AddPlaces(*HomeOf(transaction), none, 0, pass.get());
+    AddPlaces(*PrimaryOf(transaction), none, 0, pass.get());
   // So far each cost has counted bytes.
   for (Pass::Place& place : pass->places_)
     place.cost = kPlaceCost - 1 + CostOfWrite(static_cast<uint64_t>(place.cost));
@@ -228,19 +228,19 @@ void CommitGate::Sweep() {
   }
 }
 
-CommitGate::Flow* CommitGate::ObstacleOf(const Pass& pass, bool is_in_line) const {
+CommitGate::Flow* CommitGate::ObstacleOf(const Pass& pass, bool is_queued) const {
   Flow* full = nullptr;
   for (const Pass::Place& place : pass.places_) {
     Flow* const flow = place.flow;
     if (flow->failure != nullptr) return flow;
-    const bool has_room = flow->window.HasRoom(busy_ranges_) && (is_in_line || !flow->is_awaited);
+    const bool has_room = flow->window.HasRoom(busy_ranges_) && (is_queued || !flow->is_awaited);
     if (pass.is_new_ && !has_room && full == nullptr) full = flow;
   }
   return full;
 }
 
 bool CommitGate::TryAdmit(Pass* pass) {
-  if (ObstacleOf(*pass, /*is_in_line=*/false) != nullptr) return false;
+  if (ObstacleOf(*pass, /*is_queued=*/false) != nullptr) return false;
   if (pass->is_new_) pass->Occupy();
   return true;
 }
@@ -251,11 +251,11 @@ Task<std::optional<RangeAnswer>> CommitGate::Admit(Pass* pass, uint64_t bytes, I
   const Instant last_start =
       until - std::min(kAttemptReserve, (until - scheduler_->now().boot) / 2);
   while (!TryAdmit(pass)) {
-    Flow* const obstacle = ObstacleOf(*pass, /*is_in_line=*/false);
+    Flow* const obstacle = ObstacleOf(*pass, /*is_queued=*/false);
     const bool is_down = obstacle->failure != nullptr;
     if (is_down) StartProbing(obstacle);
     if (is_down && scheduler_->now().boot >= until) co_return *obstacle->failure;
-    const LineKey key(is_down, is_down ? obstacle->range : pass->collection_);
+    const QueueKey key(is_down, is_down ? obstacle->range : pass->collection_);
     const Instant waits_until = is_down ? until : last_start;
     if (scheduler_->now().boot >= waits_until ||
         !HasRoomIn(key, waits_until - scheduler_->now().boot))
@@ -263,34 +263,34 @@ Task<std::optional<RangeAnswer>> CommitGate::Admit(Pass* pass, uint64_t bytes, I
     Waiter waiter(this, key, pass, bytes, obstacle);
     Await(obstacle);
     WakeIfOpen(*obstacle);
-    if (!std::exchange(is_serving_, true)) tasks_->Spawn(ServeLines());
+    if (!std::exchange(is_serving_, true)) tasks_->Spawn(ServeQueues());
     const Instant began = scheduler_->now().boot;
-    Line* const line = &waiter.line->second;
-    const uint64_t admitted = line->admitted;
+    Queue* const queue = &waiter.queue->second;
+    const uint64_t admitted = queue->admitted;
     co_await waiter.called.Wait(waits_until);
     const std::chrono::duration<double> waited = scheduler_->now().boot - began;
     if (waited >= kTellingWait && !is_down) {
-      line->rate = static_cast<double>(line->admitted - admitted) / waited.count();
+      queue->rate = static_cast<double>(queue->admitted - admitted) / waited.count();
     } else if (waiter.is_admitted) {
-      line->rate.reset();
+      queue->rate.reset();
     }
     if (waiter.is_admitted) break;
   }
   co_return std::nullopt;
 }
 
-// A line may grow while it is smaller than the room that is left (Choudhury and Hahne 1998). So one
-// line gets half of the room, and there is always some for another one.
-bool CommitGate::HasRoomIn(const LineKey& key, Duration patience) const {
-  const auto line = lines_.find(key);
-  const Usage own = line == lines_.end() ? Usage() : line->second.usage;
-  if (own.jobs > kShortLineJobs && line->second.rate.has_value() &&
+// A queue may grow while it is smaller than the room that is left (Choudhury and Hahne 1998). So
+// one queue gets half of the room, and there is always some for another one.
+bool CommitGate::HasRoomIn(const QueueKey& key, Duration patience) const {
+  const auto queue = queues_.find(key);
+  const Usage own = queue == queues_.end() ? Usage() : queue->second.usage;
+  if (own.jobs > kShortQueueJobs && queue->second.rate.has_value() &&
       static_cast<double>(own.jobs) >
-          *line->second.rate * std::chrono::duration<double>(patience).count()) {
+          *queue->second.rate * std::chrono::duration<double>(patience).count()) {
     return false;
   }
   const bool is_down = key.first;
-  if (is_down && own.jobs >= kShortLineJobs &&
+  if (is_down && own.jobs >= kShortQueueJobs &&
       scheduler_->now().boot - flows_.at(key.second).down_since > kElectionTimeMax) {
     return false;
   }
@@ -318,7 +318,7 @@ void CommitGate::WakeIfOpen(const Flow& flow) {
     opened_.Raise();
 }
 
-Task<> CommitGate::ServeLines() {
+Task<> CommitGate::ServeQueues() {
   while (true) {
     co_await opened_.Wait();
     AdmitWaiters();
@@ -326,35 +326,35 @@ Task<> CommitGate::ServeLines() {
   }
 }
 
-// The lines take turns, and each gives its oldest job that can go on.
+// The queues are served in round robin, and each gives its oldest job that can go on.
 void CommitGate::AdmitWaiters() {
   for (Flow* flow : std::exchange(awaited_, {})) flow->is_awaited = false;
   struct Cursor {
-    Line* line;
+    Queue* queue;
     std::list<Waiter*>::iterator next;
   };
   std::vector<Cursor> cursors;
-  for (auto& [key, line] : lines_) cursors.push_back({&line, line.waiters.begin()});
+  for (auto& [key, queue] : queues_) cursors.push_back({&queue, queue.waiters.begin()});
   absl::c_stable_sort(cursors, [](const Cursor& a, const Cursor& b) {
-    return a.line->served_at < b.line->served_at;
+    return a.queue->served_at < b.queue->served_at;
   });
   while (!cursors.empty()) {
-    for (auto& [line, next] : cursors) {
-      while (next != line->waiters.end()) {
-        const bool is_first = next == line->waiters.begin();
+    for (auto& [queue, next] : cursors) {
+      while (next != queue->waiters.end()) {
+        const bool is_first = next == queue->waiters.begin();
         if (!TryAdmitWaiter(*next++, is_first)) continue;
-        line->served_at = ++admissions_;
-        ++line->admitted;
+        queue->served_at = ++admissions_;
+        ++queue->admitted;
         break;
       }
     }
-    std::erase_if(cursors, [](const Cursor& one) { return one.next == one.line->waiters.end(); });
+    std::erase_if(cursors, [](const Cursor& one) { return one.next == one.queue->waiters.end(); });
   }
 }
 
 bool CommitGate::TryAdmitWaiter(Waiter* waiter, bool is_first) {
   if (waiter->is_admitted) return false;
-  if (Flow* const obstacle = ObstacleOf(*waiter->pass, /*is_in_line=*/true)) {
+  if (Flow* const obstacle = ObstacleOf(*waiter->pass, /*is_queued=*/true)) {
     if (std::exchange(waiter->obstacle, obstacle) != obstacle && is_first)
       ++waiter->obstacle_changes;
     if (obstacle->failure != nullptr) StartProbing(obstacle);

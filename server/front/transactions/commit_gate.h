@@ -66,7 +66,7 @@ class CommitGate {
 
     CommitGate* const gate_;
     absl::InlinedVector<Place, 4> places_;
-    uint64_t collection_ = 0;  // The job waits in the line of this collection.
+    uint64_t collection_ = 0;  // The job waits in the queue of this collection.
     bool is_new_ = false;
     Instant occupied_at_;
     BudgetQueue::Share memory_;
@@ -113,31 +113,31 @@ class CommitGate {
     uint64_t bytes = 0;
   };
   struct Waiter;
-  struct Line {
+  struct Queue {
     std::list<Waiter*> waiters;
     Usage usage;
     uint64_t served_at = 0;  // See `admissions_`.
     uint64_t admitted = 0;
-    // So many jobs a second were admitted while the last one waited, if that took long.
+    // This many jobs a second were admitted while the last one waited, if that took long.
     std::optional<double> rate;
   };
-  // A line is that of a range which is down, or else that of a collection.
-  using LineKey = std::pair<bool, uint64_t>;
-  using Lines = std::map<LineKey, Line>;
+  // A queue is that of a range which is down, or else that of a collection.
+  using QueueKey = std::pair<bool, uint64_t>;
+  using Queues = std::map<QueueKey, Queue>;
 
   Flow* FlowOf(uint64_t range);
   // Adds the ranges from `key` to `end`, which is empty for a single key.
   void AddPlaces(const std::string& key, const std::string& end, uint64_t bytes, Pass* pass);
   void Sweep();
   // Returns a range of the pass that is down, or else one without room, or null. Unless the job
-  // `is_in_line`, a range that others wait for has no room.
-  Flow* ObstacleOf(const Pass& pass, bool is_in_line) const;
+  // `is_queued`, a range that others wait for has no room.
+  Flow* ObstacleOf(const Pass& pass, bool is_queued) const;
   // `patience` is the time for which the job can wait.
-  bool HasRoomIn(const LineKey& key, Duration patience) const;
+  bool HasRoomIn(const QueueKey& key, Duration patience) const;
   RangeAnswer TurnAway(const Flow& obstacle);
   void Await(Flow* flow);
   void WakeIfOpen(const Flow& flow);
-  Task<> ServeLines();
+  Task<> ServeQueues();
   void AdmitWaiters();
   bool TryAdmitWaiter(Waiter* waiter, bool is_first);
   void StartProbing(Flow* flow);
@@ -154,7 +154,7 @@ class CommitGate {
   int64_t busy_ranges_ = 0;
   Instant next_sweep_;
 
-  Lines lines_;
+  Queues queues_;
   Usage waiting_;
   Usage waiting_for_down_;      // This is a part of `waiting_`.
   std::vector<Flow*> awaited_;  // The waiters are looked at again when one of these opens.

@@ -60,7 +60,7 @@ TEST_F(Gate, TurnsAwayWhatCannotWaitBeforeAnyRangeHearsOfIt) {
   const auto calls = StartMany(300, "a#=1 q#=1");
   EXPECT_EQ(Commit(2, Txn("b=1 r=1"), 400), "RESOURCE_EXHAUSTED");
   RunFor(20);
-  EXPECT_EQ(Count(calls, "RESOURCE_EXHAUSTED"), 300 - 64 - 100) << "a line gets half of the room";
+  EXPECT_EQ(Count(calls, "RESOURCE_EXHAUSTED"), 300 - 64 - 100) << "a queue gets half of the room";
   EXPECT_EQ(sent_[Operation::kPrepare], 2 * 64);
   holds_ = nullptr;
   AwaitAll(calls);
@@ -145,7 +145,7 @@ TEST_F(Gate, LeavesRoomBesideTheJobsThatWaitForARangeThatIsDown) {
   EXPECT_EQ(Count(calls, "ok"), 10);
 }
 
-TEST_F(Gate, KeepsOnlyAShortLineForARangeThatStaysDown) {
+TEST_F(Gate, KeepsOnlyAShortQueueForARangeThatStaysDown) {
   unled_ = IsForLastRange;
   EXPECT_EQ(Commit(2, Txn("a=1 q=1"), 3000), "UNAVAILABLE");
   const auto calls = StartMany(300, "a#=1 q#=1");

@@ -38,12 +38,12 @@ struct Weight {
 
 constexpr Weight kMemberWeightMax = {64, 64 << 10, 16};
 constexpr Weight kGroupWeightMax = {2 * kv::kSessionSlots, 1 << 20, 128};
-// After a conflict in the ranges, so many groups on the same keys wait for their locks at once.
+// After a conflict in the ranges, this many groups on the same keys wait for their locks at once.
 constexpr int kSharedGroups = 32;
 // A ballot with this much time left takes part, however slow the attempts before it were.
 constexpr Duration kTimeNeededMax = std::chrono::milliseconds(250);
 
-uint64_t LineOf(const Ballot& ballot, const std::string& key) {
+uint64_t KeyHashOf(const Ballot& ballot, const std::string& key) {
   return std::hash<std::string>()(key) + ballot.lane;
 }
 
@@ -74,13 +74,13 @@ struct CommitQueue::Group {
 
   const uint64_t number;
   bool is_open = true;
-  uint64_t ranges = 0;  // If this is not 0, `open_by_ranges_` may list the group under it.
-  size_t strangers = 0;
+  uint64_t ranges = 0;   // If this is not 0, `open_by_ranges_` may list the group under it.
+  size_t unrelated = 0;  // Counts the members that had no key in common with an earlier one.
   Weight weight;
   RangeIds common;  // Each member has a key in each of these ranges.
   GroupAttempt::Members members;
   GroupAttempt::Members doubters;  // They go back to their jobs when the group is done.
-  std::vector<uint64_t> lines;
+  std::vector<uint64_t> key_hashes;
 
   std::vector<Group*> successors;
   size_t awaited = 0;  // Counts its entries in the `successors` of earlier groups.
@@ -97,13 +97,13 @@ struct CommitQueue::Demand {
   Weight weight;
   uint64_t lane = 0;
   bool is_solitary = false;
-  bool may_wait = false;  // It has met a lock, for which strangers must not wait with it.
+  bool may_wait = false;  // It has met a lock, for which unrelated jobs must not wait.
 };
 
 bool CommitQueue::Enter(std::shared_ptr<Ballot> ballot) {
   const auto& operations = OperationsOf(*ballot);
-  // [T-71] A commit that is deferred for this very turn may stand in front.
-  const bool queues = !ballot->call.has_turn && Writes(*ballot->call.transaction, ballot->branch);
+  // [T-71] A commit that is deferred for this very ticket may stand in front.
+  const bool queues = !ballot->call.has_ticket && Writes(*ballot->call.transaction, ballot->branch);
   Demand demand;
   demand.is_solitary = true;
   if (queues) demand = DemandOf(*ballot);
@@ -123,17 +123,17 @@ bool CommitQueue::Enter(std::shared_ptr<Ballot> ballot) {
   }
   for (const storage::v1::TxnOperation& operation : operations) {
     if (!queues || !kv::Writes(operation)) continue;
-    const uint64_t id = LineOf(*ballot, operation.key());
-    Line& line = lines_[id];
-    if (line.group != group) group->lines.push_back(id);
-    line = {group, ballot.get(), &operation};
+    const uint64_t id = KeyHashOf(*ballot, operation.key());
+    LastWrite& last = last_writes_[id];
+    if (last.group != group) group->key_hashes.push_back(id);
+    last = {group, ballot.get(), &operation};
   }
   group->members.push_back(std::move(ballot));
   return group->awaited > 0;
 }
 
-const CommitQueue::Line* CommitQueue::NoteKey(const Ballot& ballot, const std::string& key,
-                                              Demand* demand) const {
+const CommitQueue::LastWrite* CommitQueue::NoteKey(const Ballot& ballot, const std::string& key,
+                                                   Demand* demand) const {
   ++demand->weight.steps;
   demand->weight.bytes += key.size();
   const range::RangeDescriptor* range = router_->Locate(key);
@@ -143,11 +143,11 @@ const CommitQueue::Line* CommitQueue::NoteKey(const Ballot& ballot, const std::s
              demand->weight.IsWithin(kMemberWeightMax)) {
     demand->ranges.push_back(range->range_id());
   }
-  const auto line = lines_.find(LineOf(ballot, key));
-  if (line == lines_.end()) return nullptr;
-  if (demand->awaited.empty() || demand->awaited.back() != line->second.group)
-    demand->awaited.push_back(line->second.group);
-  return &line->second;
+  const auto last = last_writes_.find(KeyHashOf(ballot, key));
+  if (last == last_writes_.end()) return nullptr;
+  if (demand->awaited.empty() || demand->awaited.back() != last->second.group)
+    demand->awaited.push_back(last->second.group);
+  return &last->second;
 }
 
 CommitQueue::Demand CommitQueue::DemandOf(const Ballot& ballot) const {
@@ -159,14 +159,14 @@ CommitQueue::Demand CommitQueue::DemandOf(const Ballot& ballot) const {
   const auto note = [&](const storage::v1::TxnComparison& comparison) {
     demand.is_solitary |= comparison.has_interval();
     demand.weight.bytes += comparison.value().size();
-    const Line* line = NoteKey(ballot, comparison.key(), &demand);
-    if (line == nullptr) return;
-    const std::optional<bool> holds = kv::HoldsAfter(comparison, *line->write);
-    if (holds != !failed.has_value()) demand.excluded.push_back(line->group);
+    const LastWrite* last = NoteKey(ballot, comparison.key(), &demand);
+    if (last == nullptr) return;
+    const std::optional<bool> holds = kv::HoldsAfter(comparison, *last->write);
+    if (holds != !failed.has_value()) demand.excluded.push_back(last->group);
     const bool is_outdated =
-        comparison.has_version() && comparison.version() != line->ballot->committed_at;
+        comparison.has_version() && comparison.version() != last->ballot->committed_at;
     if ((holds == false || is_outdated) && !failed.has_value() && ballot.may_doubt)
-      demand.doubted = line->group;
+      demand.doubted = last->group;
   };
   if (failed.has_value()) {
     note(*failed);
@@ -176,24 +176,24 @@ CommitQueue::Demand CommitQueue::DemandOf(const Ballot& ballot) const {
   for (const storage::v1::TxnOperation& operation : OperationsOf(ballot)) {
     demand.weight.bytes += operation.value().size();
     demand.weight.shown += kv::Stores(operation) ? 0 : 1;
-    const Line* line = NoteKey(ballot, operation.key(), &demand);
-    if (line != nullptr && !kv::MayFollowWrite(operation.kind(), *line->write))
-      demand.excluded.push_back(line->group);
+    const LastWrite* last = NoteKey(ballot, operation.key(), &demand);
+    if (last != nullptr && !kv::MayFollowWrite(operation.kind(), *last->write))
+      demand.excluded.push_back(last->group);
   }
   demand.is_solitary |= !demand.weight.IsWithin(kMemberWeightMax);
   return demand;
 }
 
 CommitQueue::Group* CommitQueue::GroupFor(const Demand& demand) {
-  const bool is_unauthenticated = demand.awaited.empty() && !demand.is_solitary && !demand.may_wait;
+  const bool is_unrelated = demand.awaited.empty() && !demand.is_solitary && !demand.may_wait;
   uint64_t ranges = 0;
   Group* group = nullptr;
-  if (is_unauthenticated) {
+  if (is_unrelated) {
     ranges = demand.lane;
     for (const uint64_t range : demand.ranges) ranges += Scatter(range);
     const auto found = open_by_ranges_.find(ranges);
     if (found != open_by_ranges_.end() && found->second->awaited == 0 &&
-        found->second->strangers < strangers_max_) {
+        found->second->unrelated < unrelated_max_) {
       group = found->second;
     }
   } else if (!demand.is_solitary && !demand.awaited.empty()) {
@@ -211,7 +211,7 @@ CommitQueue::Group* CommitQueue::GroupFor(const Demand& demand) {
     if (ranges != 0) open_by_ranges_[ranges] = group;
     tasks_->Spawn(Run(std::move(made)));
   }
-  group->strangers += is_unauthenticated ? 1 : 0;
+  group->unrelated += is_unrelated ? 1 : 0;
   return group;
 }
 
@@ -249,11 +249,11 @@ void CommitQueue::NoteResult(AttemptResult::Kind kind, Duration took, Group* gro
   const bool is_done = kind == AttemptResult::Kind::kDone;
   if (is_done) group->vote_time = took;
   if (kind == AttemptResult::Kind::kConflict) group->shared_groups = kSharedGroups;
-  if (!is_done && group->strangers > 1) {
-    strangers_max_ = std::max<size_t>(strangers_max_ * 3 / 4, 1);
-    group->strangers = 0;
-  } else if (is_done && group->strangers >= strangers_max_) {
-    ++strangers_max_;
+  if (!is_done && group->unrelated > 1) {
+    unrelated_max_ = std::max<size_t>(unrelated_max_ * 3 / 4, 1);
+    group->unrelated = 0;
+  } else if (is_done && group->unrelated >= unrelated_max_) {
+    ++unrelated_max_;
   }
 }
 
@@ -274,9 +274,9 @@ GroupAttempt::Members CommitQueue::Close(Group* group) {
 
 void CommitQueue::Release(Group* group) {
   CHECK(!group->is_open && group->awaited == 0);
-  for (const uint64_t id : std::exchange(group->lines, {})) {
-    const auto line = lines_.find(id);
-    if (line != lines_.end() && line->second.group == group) lines_.erase(line);
+  for (const uint64_t id : std::exchange(group->key_hashes, {})) {
+    const auto last = last_writes_.find(id);
+    if (last != last_writes_.end() && last->second.group == group) last_writes_.erase(last);
   }
   for (Group* next : std::exchange(group->successors, {})) {
     next->shared_groups = std::max(next->shared_groups, group->shared_groups - 1);

@@ -41,15 +41,15 @@ class CommitQueue {
   struct Group;
   struct Demand;
   // The latest write of a key. The group keeps the ballot, and that keeps the write.
-  struct Line {
+  struct LastWrite {
     Group* group = nullptr;
     const Ballot* ballot = nullptr;
     const storage::v1::TxnOperation* write = nullptr;
   };
 
   Demand DemandOf(const Ballot& ballot) const;
-  // Notes a key of the ballot in `demand`. Returns its line, or null.
-  const Line* NoteKey(const Ballot& ballot, const std::string& key, Demand* demand) const;
+  // Notes a key of the ballot in `demand`. Returns its last write, or null.
+  const LastWrite* NoteKey(const Ballot& ballot, const std::string& key, Demand* demand) const;
   // Returns a group that has room for the demand, if necessary a new one.
   Group* GroupFor(const Demand& demand);
   Task<> Run(std::unique_ptr<Group> group);
@@ -67,9 +67,9 @@ class CommitQueue {
   uint64_t last_group_ = 0;
   // Ballots without a common key share a group up to this size. One of them can make all fail, so
   // the size falls with failures and rises with successes.
-  size_t strangers_max_ = 16;
+  size_t unrelated_max_ = 16;
   // The two tables go by hashes, and are never iterated.
-  absl::flat_hash_map<uint64_t, Line> lines_;
+  absl::flat_hash_map<uint64_t, LastWrite> last_writes_;
   absl::flat_hash_map<uint64_t, Group*> open_by_ranges_;
 };
 

@@ -62,7 +62,7 @@ Task<RangeAnswer> Coordinator::Commit(CommitCall call) {
   const KeyExtent extent = ExtentOf(*call.transaction);
   // Without a route, the dispatcher finds out whether the keys lie in one range.
   const range::RangeDescriptor* range = router_->Locate(extent.first_key);
-  if (HomeOf(*call.transaction) == nullptr || (range != nullptr && !extent.FitsInto(*range)) ||
+  if (PrimaryOf(*call.transaction) == nullptr || (range != nullptr && !extent.FitsInto(*range)) ||
       api::CollectionOf(extent.first_key) != api::CollectionOf(extent.last_key)) {
     co_return co_await CommitAsJob(std::move(call), /*maybe_executed=*/false);
   }
@@ -94,13 +94,13 @@ Task<RangeAnswer> Coordinator::CommitAsJob(CommitCall call, bool maybe_executed)
     if (call.was_turned_away != nullptr) *call.was_turned_away = !maybe_executed;
     co_return refusal;
   }
-  const uint64_t ticket = next_ticket_++;
+  const uint64_t serial = next_job_++;
   call.bytes = MemoryOfJob(*call.transaction);
   call.share = TakeShare(call.bytes);
   Job job(options_, store_, counters_, router_, scheduler_, dispatcher_, meta_, gate_.get(),
-          queue_.get(), ticket, std::move(call), maybe_executed);
-  jobs_.emplace_hint(jobs_.end(), ticket, &job);
-  const absl::Cleanup forget = [this, ticket] { jobs_.erase(ticket); };
+          queue_.get(), serial, std::move(call), maybe_executed);
+  jobs_.emplace_hint(jobs_.end(), serial, &job);
+  const absl::Cleanup forget = [this, serial] { jobs_.erase(serial); };
   co_return co_await job.Run();
 }
 
@@ -123,7 +123,7 @@ range::Response Coordinator::DescribeAttempt(const absl::Cord& attempt) const {
 
 void Coordinator::CountWaits(const ClockReading& now, WaitTally* tally) const {
   size_t examined = 0;
-  for (const auto& [ticket, job] : jobs_) {
+  for (const auto& [serial, job] : jobs_) {
     if (++examined > WaitTally::kExaminedMax) break;
     job->CountWait(now, tally);
   }

@@ -56,8 +56,8 @@ class Coordinator : public FrontPart {
   AttemptNumbers numbers_;
   const std::unique_ptr<CommitGate> gate_;
   const std::unique_ptr<CommitQueue> queue_;
-  uint64_t next_ticket_ = 1;
-  std::map<uint64_t, const Job*> jobs_;  // They go by ticket, until they are answered.
+  uint64_t next_job_ = 1;
+  std::map<uint64_t, const Job*> jobs_;  // They go by serial number, until they are answered.
   uint64_t transactions_ = 0;
   uint64_t bytes_ = 0;
 };

@@ -545,7 +545,7 @@ TEST_F(Groups, CommitABurstOnOneKeyInOneAttemptAndEachAtItsOwnVersion) {
   EXPECT_EQ(read.results(1).get().version(), first + 1);
 }
 
-TEST_F(Groups, TakeStrangersOnlyOnTheSameRanges) {
+TEST_F(Groups, TakeUnrelatedJobsOnlyOnTheSameRanges) {
   EXPECT_EQ(ShowAll(StartAll({"a=1 i=1", "b=1 q=1", "c=1 j=1", "d=1 r=1"})), "ok, ok, ok, ok");
   EXPECT_EQ(sent_[Operation::kPrepare], 4);
   EXPECT_EQ(Counters(2).grouped, 4u);
@@ -635,7 +635,7 @@ TEST_F(Groups, DoNotWaitForARangeThatOnlyOneMemberNeeds) {
   EXPECT_EQ(Show(Await(*calls[1])), "ok +3");
 }
 
-TEST_F(Groups, DoNotMakeStrangersWaitForALockThatOneMemberMeets) {
+TEST_F(Groups, DoNotMakeUnrelatedJobsWaitForALockThatOneMemberMeets) {
   holds_ = [](const Message& m) { return m.asker == 3 && m.Is(Operation::kPrepare, "q"); };
   FakeCall& holder = Start(3, Txn("j=0 q=0"));
   RunFor(20);
@@ -660,7 +660,7 @@ TEST_F(Groups, AcknowledgeNothingThatRestsOnTheRangesOfOtherMembers) {
   HoldRequests(Operation::kResolve, "i");
   const auto calls = StartAll({"a=1 +i", "q=1 +i", "b=1 r=1 +i"});
   RunFor(50);
-  EXPECT_EQ(sent_[Operation::kResolve], 1) << "the home lies in the range that all have";
+  EXPECT_EQ(sent_[Operation::kResolve], 1) << "the primary lies in the range that all have";
   EXPECT_EQ(absl::StrCat(Show(*calls[0]), Show(*calls[1]), Show(*calls[2])),
             "no answerno answerok +3");
   holds_ = nullptr;

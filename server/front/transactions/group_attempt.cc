@@ -174,7 +174,7 @@ const std::string* GroupAttempt::AnchorOf(const Ballot& member) const {
     return range != nullptr && absl::c_linear_search(common_, range->range_id());
   };
   const storage::v1::Transaction& transaction = *member.call.transaction;
-  if (const std::string* primary = HomeOf(transaction); is_common(*primary)) return primary;
+  if (const std::string* primary = PrimaryOf(transaction); is_common(*primary)) return primary;
   const auto& failed = member.branch.failed;
   for (const auto& operation : failed ? transaction.otherwise() : transaction.operations()) {
     if (is_common(operation.key())) return &operation.key();

@@ -32,9 +32,9 @@ constexpr uint32_t kPauseMsMax = 100;
 
 // The time decides, and the other bits tell the jobs of one millisecond apart. If two jobs had the
 // same rank, they could wait for each other until their attempts end.
-uint64_t RankOf(uint64_t clock_version, uint64_t ticket, StoreId store) {
+uint64_t RankOf(uint64_t clock_version, uint64_t serial, StoreId store) {
   return std::max<uint64_t>(
-      (clock_version >> 16 << 22) | (ticket % 1024 << 12) | (store.value() % 4096), 1);
+      (clock_version >> 16 << 22) | (serial % 1024 << 12) | (store.value() % 4096), 1);
 }
 
 RangeAnswer Conflict() {
@@ -77,7 +77,7 @@ void AdmitUnknown(RangeAnswer* answer) {
 
 Job::Job(const FrontOptions* options, StorePort* store, FrontCounters* counters,
          api::Router* router, Scheduler* scheduler, Dispatcher* dispatcher, MetaClient* meta,
-         CommitGate* gate, CommitQueue* queue, uint64_t ticket, CommitCall call,
+         CommitGate* gate, CommitQueue* queue, uint64_t serial, CommitCall call,
          bool maybe_executed)
     : options_(options),
       store_(store),
@@ -92,7 +92,7 @@ Job::Job(const FrontOptions* options, StorePort* store, FrontCounters* counters,
       began_(scheduler_->now().boot),
       attempts_until_(call_.deadline - std::min((call_.deadline - began_) / 10, kAbortReserveMax)),
       maybe_executed_(maybe_executed) {
-  contention_.rank = RankOf(store_->ClockVersion(scheduler_->now()), ticket, dispatcher->self());
+  contention_.rank = RankOf(store_->ClockVersion(scheduler_->now()), serial, dispatcher->self());
 }
 
 Job::~Job() {
@@ -138,7 +138,7 @@ Task<Job::Next> Job::TryOnce() {
   branch_.comparisons_only = doubts_ || guard_failed_;
   const bool writes = Writes(*call_.transaction, branch_);
   const uint64_t value_bytes = pass_ == nullptr ? 0 : pass_->lacked_bytes();
-  const bool is_new = writes && !has_voted_ && !call_.has_turn;
+  const bool is_new = writes && !has_voted_ && !call_.has_ticket;
   pass_ = gate_->PassFor(*call_.transaction, branch_, is_new);
   if (value_bytes > 0 || !gate_->TryAdmit(pass_.get())) {
     std::optional<RangeAnswer> refusal = co_await AwaitAdmission(value_bytes);
@@ -203,8 +203,9 @@ Task<Job::Next> Job::Read(Plan plan) {
   };
   watch.may_keep = [this](uint64_t bytes) { return pass_->Keep(bytes); };
   AttemptResult result;
-  if (call_.run != nullptr) {
-    result = co_await ReadWithinRun(scheduler_, dispatcher_, &plan, &watch, call_.run, deadline);
+  if (call_.interactive != nullptr) {
+    result = co_await ReadInteractively(scheduler_, dispatcher_, &plan, &watch, call_.interactive,
+                                        deadline);
   } else {
     result = co_await ReadWithoutLocks(scheduler_, dispatcher_, &plan, &watch, /*once=*/doubts_,
                                        deadline);
@@ -216,7 +217,7 @@ Task<Job::Next> Job::Read(Plan plan) {
 void Job::EnterQueue() {
   CHECK(ballot_ == nullptr) << "[T-17] the attempt before may still commit";
   ballot_ = std::make_shared<Ballot>(scheduler_, call_);
-  ballot_->call.run = nullptr;
+  ballot_->call.interactive = nullptr;
   ballot_->call.was_turned_away = nullptr;
   ballot_->branch = branch_;
   ballot_->pass = pass_;
@@ -362,7 +363,7 @@ RangeAnswer Job::LastFailure() const {
 }
 
 Task<RangeAnswer> Job::Conclude(Conclusion conclusion) {
-  const std::string* primary = HomeOf(*call_.transaction);
+  const std::string* primary = PrimaryOf(*call_.transaction);
   if (primary == nullptr || !call_.id.has_value()) co_return AnswerOf(std::move(conclusion.answer));
   storage::v1::Transaction body;
   body.set_fingerprint(call_.transaction->fingerprint());

@@ -33,7 +33,7 @@ class Job {
   // Only a task may construct a job.
   Job(const FrontOptions* options, StorePort* store, FrontCounters* counters, api::Router* router,
       Scheduler* scheduler, Dispatcher* dispatcher, MetaClient* meta, CommitGate* gate,
-      CommitQueue* queue, uint64_t ticket, CommitCall call, bool maybe_executed);
+      CommitQueue* queue, uint64_t serial, CommitCall call, bool maybe_executed);
   Job(const Job&) = delete;
   // An attempt that has begun goes on.
   ~Job();

@@ -15,7 +15,7 @@ namespace {
 
 constexpr Duration kDeferredFor = std::chrono::milliseconds(10);
 constexpr Duration kReservationSlack = std::chrono::milliseconds(100);
-// Beyond this, a turn goes without a reservation.
+// Beyond this, a ticket goes without a reservation.
 constexpr size_t kReservationsMax = 256;
 
 // A commit with a reservation of its own passes, or two of them could wait for each other.
@@ -74,19 +74,19 @@ std::optional<Duration> KeyReservations::Reserve(Instant now, const storage::v1:
     if (other.start >= made.end || made.start >= other.end) continue;
     if (now >= other.ends) return other.ForgottenAt() - now;
     const bool has_room = other.shared && made.shared && now + ran + ran / 8 < other.ends;
-    if (!has_room && other.turns.count(wanted.number()) == 0) return 2 * kDeferredFor;
+    if (!has_room && other.tickets.count(wanted.number()) == 0) return 2 * kDeferredFor;
     made.ends = std::min(made.ends, other.ends);
     if (other.start == made.start && other.end == made.end) same = &other;
   }
   if (same == nullptr && reservations_.size() < kReservationsMax)
     same = &reservations_.emplace_back(std::move(made));
-  if (same != nullptr) same->turns.insert(wanted.number());
+  if (same != nullptr) same->tickets.insert(wanted.number());
   return std::nullopt;
 }
 
-void KeyReservations::Release(Instant now, uint64_t turn) {
+void KeyReservations::Release(Instant now, uint64_t ticket) {
   for (Reservation& one : reservations_) {
-    if (one.turns.erase(turn) != 0 && one.turns.empty()) one.ends = std::min(one.ends, now);
+    if (one.tickets.erase(ticket) != 0 && one.tickets.empty()) one.ends = std::min(one.ends, now);
   }
 }
 

@@ -1,5 +1,4 @@
-// Keeps other writes off keys for a moment, so that a transaction which reads them can commit
-// [T-71].
+// Keeps other writes off keys for a moment, so that a slow transaction can commit [T-71].
 //
 // Reservations live in the memory of the keys' leader, and safety does not depend on them. Keys are
 // full keys. The class is not thread-safe.
@@ -23,16 +22,16 @@ namespace rasputin::server {
 
 class KeyReservations {
  public:
-  // It covers a run of two seconds with its commit.
+  // It covers a client's attempt of two seconds with its commit.
   static constexpr std::chrono::milliseconds kDurationMax{2250};
 
-  // Returns for how long a transaction whose last run took `ran_ms` gets its keys.
+  // Returns for how long a transaction whose last attempt took `ran_ms` gets its keys.
   static Duration DurationFor(uint64_t ran_ms);
 
-  // Reserves the key or the interval of `wanted` for the turn with its number. Returns when to ask
-  // again instead if others have it, or if writers are making up for lost time.
+  // Reserves the key or the interval of `wanted` for the ticket with its number. Returns when to
+  // ask again instead if others have it, or if writers are making up for lost time.
   std::optional<Duration> Reserve(Instant now, const storage::v1::TxnTurn& wanted);
-  void Release(Instant now, uint64_t turn);
+  void Release(Instant now, uint64_t ticket);
 
   // Returns the answer that makes the sender try again, if the request has to stay out.
   std::optional<range::Response> Defer(Instant now, const range::RangeRequest& request);
@@ -48,7 +47,7 @@ class KeyReservations {
     Instant ends;
     Instant defers_since = Instant::max();
     Instant wanted_until = Instant::min();  // A write that waits for other keys needs these too.
-    std::set<uint64_t> turns{};
+    std::set<uint64_t> tickets{};
   };
 
   void Forget(Instant now);

@@ -16,10 +16,10 @@ class Reservations : public ::testing::Test {
   static Instant At(int ms) { return Instant() + std::chrono::milliseconds(ms); }
 
   // `end` makes it an interval.
-  bool Reserve(int ms, uint64_t turn, const std::string& key, bool shared = false,
+  bool Reserve(int ms, uint64_t ticket, const std::string& key, bool shared = false,
                const std::string& end = "") {
     storage::v1::TxnTurn wanted;
-    wanted.set_number(turn);
+    wanted.set_number(ticket);
     wanted.set_key(api::FullKey(2, key));
     wanted.set_shared(shared);
     wanted.set_ran_ms(1000);
@@ -29,9 +29,9 @@ class Reservations : public ::testing::Test {
   }
 
   // The commit compares the key that it writes. It may also write the higher key `other`.
-  bool Defers(int ms, const std::string& key, uint64_t turn = 0, const std::string& other = "") {
+  bool Defers(int ms, const std::string& key, uint64_t ticket = 0, const std::string& other = "") {
     storage::v1::Transaction commit;
-    commit.set_turn(turn);
+    commit.set_turn(ticket);
     commit.add_comparisons()->set_key(api::FullKey(2, key));
     commit.add_operations()->set_kind(storage::v1::TxnOperation::KIND_SET);
     commit.mutable_operations(0)->set_key(api::FullKey(2, key));

@@ -48,7 +48,7 @@ class Planner {
     if (ready()) Divide(commits.front().transaction->turn());
     if (ready()) ShareBytes();
     if (ready() && plan_.writes && !is_group_)
-      CHECK(plan_.outline.keys(0) == *HomeOf(*commits.front().transaction)) << "[T-11]";
+      CHECK(plan_.outline.keys(0) == *PrimaryOf(*commits.front().transaction)) << "[T-11]";
     return std::move(plan_);
   }
 
@@ -77,7 +77,7 @@ class Planner {
   }
 
   void AddPrimary(const PlannedCommit& commit) {
-    TxnParticipant* primary = At(*HomeOf(*commit.transaction));
+    TxnParticipant* primary = At(*PrimaryOf(*commit.transaction));
     primary->set_exclusive(true);
     if (!commit.id.has_value()) return;
     type::v1::RequestId* id =
@@ -166,7 +166,7 @@ class Planner {
     ++gets_;
   }
 
-  void Divide(uint64_t turn) {
+  void Divide(uint64_t ticket) {
     // A stale route may span collections, but no range does.
     std::map<std::pair<uint64_t, absl::string_view>, Plan::Part> parts;
     for (TxnParticipant& participant : participants_) {
@@ -179,7 +179,7 @@ class Planner {
       part.has_primary |= participant.number() == 0;
       part.has_gets |= participant.gets() > 0;
       part.body.set_of_group(is_group_);
-      part.body.set_turn(turn);
+      part.body.set_turn(ticket);
       *part.body.add_participants() = std::move(participant);
     }
     plan_.parts.reserve(parts.size());
@@ -238,7 +238,7 @@ KeyExtent ExtentOf(const Transaction& transaction) {
 }
 
 // Hidden writes come last, because the repeat of a request may get other ones.
-const std::string* HomeOf(const Transaction& transaction) {
+const std::string* PrimaryOf(const Transaction& transaction) {
   const auto rank = [](const TxnOperation& operation) {
     return std::pair<bool, absl::string_view>(operation.hidden(), operation.key());
   };

@@ -31,7 +31,7 @@ struct KeyExtent {
 
 KeyExtent ExtentOf(const storage::v1::Transaction& transaction);
 // Returns the primary [T-11], or null if neither branch writes.
-const std::string* HomeOf(const storage::v1::Transaction& transaction);
+const std::string* PrimaryOf(const storage::v1::Transaction& transaction);
 
 struct Branch {
   // With a value the branch is `otherwise`, and needs this comparison to fail still [T-28].

@@ -115,10 +115,10 @@ bool NeedsFirstRead(const Plan::Part& part) {
 
 // Returns the version at which the state is the one that was read, or 0.
 uint64_t Summarize(const Plan& plan, const PartResults& first, const PartResults& last,
-                   RunReads* run) {
+                   InteractiveReads* interactive) {
   uint64_t valid_from = 0;
-  run->read_version = UINT64_MAX;
-  run->summary.clear();
+  interactive->read_version = UINT64_MAX;
+  interactive->summary.clear();
   for (size_t i = 0; i < last.size(); ++i) {
     const storage::v1::TxnVotes& votes = last[i].votes;
     const bool is_summed = HasComparison(
@@ -126,16 +126,16 @@ uint64_t Summarize(const Plan& plan, const PartResults& first, const PartResults
     const storage::v1::TxnVotes& earliest = first[i].votes.rows().empty() ? votes : first[i].votes;
     valid_from =
         std::max(valid_from, is_summed ? votes.version() : HighestVersionSeen(plan, earliest));
-    run->read_version = std::min(run->read_version, votes.version());
-    run->highest_floor = std::max(run->highest_floor, votes.version());
-    if (!run->wants_summary) continue;
-    storage::v1::TxnComparison& summed = run->summary.emplace_back();
+    interactive->read_version = std::min(interactive->read_version, votes.version());
+    interactive->highest_floor = std::max(interactive->highest_floor, votes.version());
+    if (!interactive->wants_summary) continue;
+    storage::v1::TxnComparison& summed = interactive->summary.emplace_back();
     summed.set_key(plan.parts[i].extent.first_key);
     summed.mutable_unchanged()->set_range_id(last[i].range.value());
     summed.mutable_unchanged()->set_floor(votes.version());
     summed.mutable_unchanged()->set_expires(votes.expires());
   }
-  return valid_from <= run->read_version ? run->read_version : 0;
+  return valid_from <= interactive->read_version ? interactive->read_version : 0;
 }
 
 }  // namespace
@@ -162,8 +162,9 @@ Task<AttemptResult> ReadWithoutLocks(Scheduler* scheduler, Dispatcher* dispatche
   co_return result;
 }
 
-Task<AttemptResult> ReadWithinRun(Scheduler* scheduler, Dispatcher* dispatcher, const Plan* plan,
-                                  const AnswerWatch* watch, RunReads* run, Instant deadline) {
+Task<AttemptResult> ReadInteractively(Scheduler* scheduler, Dispatcher* dispatcher,
+                                      const Plan* plan, const AnswerWatch* watch,
+                                      InteractiveReads* interactive, Instant deadline) {
   const std::vector<Plan::Part>& parts = plan->parts;
   CHECK(!plan->writes && !parts.empty()) << "[T-96]";
   const PartReader reader(scheduler, dispatcher, plan, watch, deadline);
@@ -185,13 +186,13 @@ Task<AttemptResult> ReadWithinRun(Scheduler* scheduler, Dispatcher* dispatcher, 
   if (holds) co_await reader.Read(std::move(after), Values::kKept, &last);
   if (!holds) co_return CombineAll(std::move(last));
   for (const size_t i : before) RequireUnchanged(*plan, first[i].votes, &last[i]);
-  const uint64_t version = Summarize(*plan, first, last, run);
+  const uint64_t version = Summarize(*plan, first, last, interactive);
   AttemptResult result = CombineAll(std::move(last));
   if (result.kind == AttemptResult::Kind::kDone) {
     result.votes.set_version(version);
   } else {
-    run->summary.clear();
-    run->read_version = 0;
+    interactive->summary.clear();
+    interactive->read_version = 0;
   }
   co_return result;
 }

@@ -89,7 +89,7 @@ std::vector<LockSite> SitesOf(const storage::v1::TxnOutline& outline) {
 }
 
 Task<Resolver::Ruling> Resolver::ResolvePrimary(TxnResolve resolve, std::vector<LockSite> sites) {
-  CHECK(!resolve.home().empty()) << "[T-12] the home is resolved first";
+  CHECK(!resolve.home().empty()) << "[T-12] the primary is resolved first";
   RangeCall call = CallOf(kv::Operation::kResolve, resolve.SerializeAsString(), resolve.home(),
                           now().boot + options_->transactions.attempt_duration);
   call.wants_descriptor = true;
@@ -125,7 +125,7 @@ Task<bool> Resolver::Undo(TxnAttempt attempt, std::vector<LockSite> sites) {
 }
 
 Task<bool> Resolver::Carry(TxnResolve resolve, std::vector<LockSite> sites) {
-  CHECK(resolve.home().empty()) << "[T-12] only the home decides";
+  CHECK(resolve.home().empty()) << "[T-12] only the primary decides";
   const Encode encode = [&resolve](const auto&) { return resolve.SerializeAsString(); };
   const Responses responses = co_await Spread(kv::Operation::kResolve, encode, std::move(sites));
   co_return responses.has_value();
@@ -156,20 +156,20 @@ Task<std::optional<TxnCheckResult>> Resolver::Check(TxnAttempt attempt,
 void Resolver::EndLater(const TxnResolve& resolve) {
   CHECK_NE(resolve.outcome().committed_at(), 0u) << "[T-12] an abort has no outcome row";
   if (ending_.empty()) tasks_.Spawn(EndAllAfterDelay());
-  ending_primarys_.push_back({resolve.home(), "", static_cast<uint32_t>(ending_.size())});
+  ending_primaries_.push_back({resolve.home(), "", static_cast<uint32_t>(ending_.size())});
   ending_.push_back(resolve.attempt());
 }
 
 Task<> Resolver::EndAllAfterDelay() {
   co_await Sleep(options_->transactions.end_delay);
   const std::vector<TxnAttempt> attempts = std::exchange(ending_, {});
-  std::vector<LockSite> homes = std::exchange(ending_primarys_, {});
+  std::vector<LockSite> primaries = std::exchange(ending_primaries_, {});
   const Encode encode = [&attempts](const std::vector<LockSite>& group) {
     storage::v1::TxnEnd end;
     for (const LockSite& primary : group) *end.add_attempts() = attempts[primary.number];
     return end.SerializeAsString();
   };
-  co_await Spread(kv::Operation::kEnd, encode, std::move(homes));
+  co_await Spread(kv::Operation::kEnd, encode, std::move(primaries));
 }
 
 Task<Resolver::Responses> Resolver::Spread(kv::Operation operation, Encode encode,

@@ -69,8 +69,8 @@ class Resolver : public FrontPart {
   const FrontOptions* const options_;
   api::Router* const router_;
   Dispatcher* const dispatcher_;
-  // The primarys whose outcome rows are due. Their numbers are positions in `ending_`.
-  std::vector<LockSite> ending_primarys_;
+  // The primaries whose outcome rows are due. Their numbers are positions in `ending_`.
+  std::vector<LockSite> ending_primaries_;
   std::vector<storage::v1::TxnAttempt> ending_;
 };
 

@@ -38,29 +38,29 @@ class TicketQueues : public FrontPart {
   using Place = std::pair<Instant, uint64_t>;  // It begins with the start of the transaction.
   struct Waiter {
     range::Completion* completion = nullptr;
-    Duration turn_duration{};
+    Duration ticket_duration{};
   };
   struct Queue {
-    uint64_t turn = 0;
+    uint64_t ticket = 0;
     std::map<Place, Waiter> waiters;
   };
   using Queues = std::map<std::string, Queue>;  // They go by full keys.
 
   uint64_t NewNumber();
-  // Ends the present turn, and gives the next one or removes the queue.
+  // Ends the present ticket, and gives the next one or removes the queue.
   void PassOn(const ClockReading& now, Queues::iterator queue);
-  // Reserves the keys of a request with a number, releases them, or ends that turn.
+  // Reserves the keys of a request with a number, releases them, or ends that ticket.
   range::Response Change(const ClockReading& now, const storage::v1::TxnTurn& request);
-  void End(const ClockReading& now, uint64_t turn);
-  // These two do nothing if the turn or the wait is over by then.
-  Task<> EndAt(Instant at, uint64_t turn);
+  void End(const ClockReading& now, uint64_t ticket);
+  // These two do nothing if the ticket or the wait is over by then.
+  Task<> EndAt(Instant at, uint64_t ticket);
   Task<> GiveUpAt(Instant at, Place place);
 
   const FrontOptions* const options_;
   const StoreId self_;
   uint64_t last_number_ = options_->seed;
-  Queues queues_;  // In each of them somebody has the turn.
-  std::map<uint64_t, Queues::iterator> by_turn_;
+  Queues queues_;  // In each of them somebody has the ticket.
+  std::map<uint64_t, Queues::iterator> by_ticket_;
   std::map<Place, Queues::iterator> by_waiter_;
   uint64_t arrivals_ = 0;
   KeyReservations reservations_;

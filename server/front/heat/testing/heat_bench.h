@@ -24,7 +24,7 @@ class HeatBench {
  public:
   // The true time at the beginning. All columns of a day begin at it.
   static constexpr int64_t kStartMs = int64_t{20'000} * 86'400'000;
-  // Each read returns so many bytes, and each write brings so many.
+  // Each read returns this many bytes, and each write brings this many.
   static constexpr uint64_t kReadBytes = 64;
   static constexpr uint64_t kWriteBytes = 1024;
 
@@ -48,7 +48,7 @@ class HeatBench {
   void Serve(uint64_t range, uint64_t reads, uint64_t writes = 0);
   // Lets time pass, and runs the recorders at its end.
   void Pass(int64_t milliseconds);
-  // Serves so many reads of each range in each second.
+  // Serves this many reads of each range in each second.
   void ServeFor(int seconds, const std::map<uint64_t, uint64_t>& reads_by_range);
 
   ClockReading NowAt(uint64_t store) const;

@@ -26,7 +26,7 @@ constexpr Duration kFoundingPauseMin = std::chrono::milliseconds(5);
 constexpr Duration kFoundingPauseMax = std::chrono::milliseconds(200);
 // A store that takes longer to answer gets no replica.
 constexpr Duration kFoundingAnswerTime = std::chrono::seconds(1);
-// Silent stores are awaited for so long, because they may have only just joined.
+// Silent stores are awaited for this long, because they may have only just joined.
 constexpr Duration kFoundingPatience = std::chrono::seconds(2);
 // A change of an empty range that takes longer has lost its store, so the stores are asked anew.
 constexpr Duration kFoundingChangeTime = std::chrono::seconds(5);

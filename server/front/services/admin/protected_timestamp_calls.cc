@@ -15,7 +15,7 @@
 namespace rasputin::server {
 namespace {
 
-// The holder of what an end of holds leaves for backups. MergeGuard has the number 1.
+// The holder of what EndHolds leaves for backups. MergeGuard has the number 1.
 constexpr uint64_t kSparingHolder = 2;
 
 // [T-63] Lets `end` leave the history of the last `spared` if a backup polls the collection. The

@@ -1,6 +1,6 @@
 // Serves ListHolds and EndHolds of CollectionService [T-63].
 //
-// Both ask the ranges instead of the nodes, so they also find the holds of nodes that have died or
+// Both ask the ranges instead of the nodes, so they also find those of nodes that have died or
 // restarted. The class is not thread-safe.
 
 #ifndef RASPUTIN_SERVER_FRONT_SERVICES_ADMIN_PROTECTED_TIMESTAMP_CALLS_H_

@@ -158,7 +158,7 @@ Task<RangeAnswer> BackupCalls::Serve(backup::v1::Cursor cursor, Round* round,
   const RangeAnswer checked =
       co_await protections_->CheckPosition(all_keys, after, round->deadline);
   if (!checked.ok()) co_return checked;
-  // A hold that is refused must be taken back from the ranges, even if the client has gone.
+  // A protection that is refused must be taken back from the ranges, even if the client has gone.
   const auto closed = co_await Shield(
       &tasks_, protections_->Poll(id, after, round->until, round->lasts, round->deadline));
   if (!closed.ok()) co_return closed;

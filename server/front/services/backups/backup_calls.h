@@ -1,7 +1,7 @@
 // Serves ReadChanges [T-90] and ReadJournal [C-56] of BackupService.
 //
 // Each cursor has a task of its own, so that it fails alone. The node keeps nothing between two
-// calls but its holds. The class is not thread-safe.
+// calls but its protected timestamps. The class is not thread-safe.
 
 #ifndef RASPUTIN_SERVER_FRONT_SERVICES_BACKUPS_BACKUP_CALLS_H_
 #define RASPUTIN_SERVER_FRONT_SERVICES_BACKUPS_BACKUP_CALLS_H_

@@ -62,7 +62,7 @@ void SetCovered(const Caller* caller, storage::v1::BackupRecord* record) {
 
 void SetBackupAge(const ClockReading& now, backup::v1::Backup* listed) {
   const uint64_t now_ms = now.wall_us / 1000;
-  // A mark is a time [T-1]. One from the future must not hide that the reports have stopped.
+  // A checkpoint is a time [T-1]. One from the future must not hide that the reports have stopped.
   const uint64_t mark_ms = std::min(listed->last_mark() >> 16, listed->last_report_ms());
   const uint64_t since_ms = listed->last_mark() == 0 ? listed->first_report_ms() : mark_ms;
   listed->set_age_ms(now_ms - std::min(now_ms, since_ms));

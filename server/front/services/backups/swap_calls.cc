@@ -152,7 +152,7 @@ Task<AnswerOr<uint64_t>> SwapCalls::Exchange(const Job* job) {
       co_await leases_->Revoke(*leases, job->user, job->operates, job->deadline);
   if (!revoked.ok()) co_return revoked;
 
-  // Each side must disown every mark that the other side has given out.
+  // Each side must disown every checkpoint that the other side has given out.
   close.set_at(*highest + 1);
   close.set_renames(true);
   const AnswerOr<uint64_t> begun = co_await Close(job, close);

@@ -95,8 +95,8 @@ Task<CallResult> KvScan::Run() {
       co_return CallResult();
     }
   }
-  NewHold();
-  if (keeps_snapshot) hold_->LingerFor(Duration::max());
+  NewProtection();
+  if (keeps_snapshot) protection_->LingerFor(Duration::max());
   const RangeAnswer taken = co_await TakeSnapshot();
   if (!taken.ok()) {
     CallResult refusal = ToCallResult(taken, *router_);
@@ -107,9 +107,9 @@ Task<CallResult> KvScan::Run() {
   const CallResult result = co_await SendPages();
   // Old values make each write more expensive.
   if (result.code == absl::StatusCode::kOk) {
-    hold_->LingerFor(keeps_snapshot
-                         ? Duration::max()
-                         : std::min(kKeptAfterLastPage, options_->history.snapshot_hold));
+    protection_->LingerFor(keeps_snapshot
+                               ? Duration::max()
+                               : std::min(kKeptAfterLastPage, options_->history.snapshot_hold));
   }
   co_return result;
 }
@@ -195,7 +195,7 @@ Task<RangeAnswer> KvScan::TakeSnapshot() {
         std::move(keys), request_.at_least_version(), DeadlineOfStep());
     if (!passed.ok()) co_return passed;
   }
-  const AnswerOr<uint64_t> snapshot = co_await hold_->Take(0, DeadlineOfStep());
+  const AnswerOr<uint64_t> snapshot = co_await protection_->Take(0, DeadlineOfStep());
   if (!snapshot.ok()) co_return snapshot;
   request_.set_at(*snapshot);
   request_.clear_snapshot();
@@ -220,12 +220,12 @@ Task<CallResult> KvScan::SendPages() {
     } else if (!piece->ends_range) {
       ++counters_->empty_pages;
     }
-    // A scan of one page needs no hold, and so no log entry.
-    if (!piece->last) HoldRest(/*is_slow=*/!ready);
-    // The hold lasts until the last page has left, because a break until then needs it.
-    if (!ready && (!piece->last || hold_.has_value())) co_await AwaitClient();
+    // A scan of one page needs no protected timestamp, and so no log entry.
+    if (!piece->last) ProtectRest(/*is_slow=*/!ready);
+    // The protection lasts until the last page has left, because a break until then needs it.
+    if (!ready && (!piece->last || protection_.has_value())) co_await AwaitClient();
     if (!piece->last) continue;
-    if (hold_.has_value()) hold_->LingerFor(options_->history.snapshot_hold);
+    if (protection_.has_value()) protection_->LingerFor(options_->history.snapshot_hold);
     co_return CallResult();
   }
 }
@@ -263,8 +263,8 @@ Task<RangeAnswer> KvScan::ReadPage() {
                                         : request_.start());
   while (true) {
     RangeAnswer answer = co_await sender_->Send(CallForPage(std::move(key)));
-    protections_->Explain(scheduler_->now(), hold_.has_value() ? &*hold_ : nullptr, request_.at(),
-                          &answer);
+    protections_->Explain(scheduler_->now(), protection_.has_value() ? &*protection_ : nullptr,
+                          request_.at(), &answer);
     if (!answer.ok() || !reverse || !EndsBeforeScan(answer.descriptor, collection_, request_.end()))
       co_return answer;
     key = answer.descriptor.end_key();
@@ -308,35 +308,35 @@ bool KvScan::Advance(const kv::ScanPageSummary& read, const range::RangeDescript
 }
 
 Task<> KvScan::AwaitClient() {
-  if (hold_.has_value()) hold_->SetStalled(scheduler_->now(), true);
+  if (protection_.has_value()) protection_->SetStalled(scheduler_->now(), true);
   co_await calls_->AwaitResume(id_);
-  if (hold_.has_value()) hold_->SetStalled(scheduler_->now(), false);
+  if (protection_.has_value()) protection_->SetStalled(scheduler_->now(), false);
 }
 
-void KvScan::HoldRest(bool is_slow) {
-  if (request_.at() == 0 || hold_.has_value() || hold_refused_) return;
-  // A short scan ends before a hold would be in place. Transactions send many of them.
+void KvScan::ProtectRest(bool is_slow) {
+  if (request_.at() == 0 || protection_.has_value() || protection_refused_) return;
+  // A short scan ends before a protection would be in place. Transactions send many of them.
   const bool is_short = request_.limit() != 0 && request_.limit() <= kv::kPageRowsMax;
   if (is_short && !is_slow) return;
-  NewHold();
-  holding_.Spawn(TakeHoldMeanwhile());
+  NewProtection();
+  protecting_.Spawn(ProtectMeanwhile());
 }
 
 // If this node dies, a slow reader notices that only when it has used up the pages that it has.
-void KvScan::NewHold() {
+void KvScan::NewProtection() {
   const HistoryOptions& history = options_->history;
   std::vector<CollectionInterval> rest = {{collection_, request_.start(), request_.end()}};
-  hold_.emplace(protections_, HoldFor::kScan, std::move(rest),
-                std::max(history.subscription_hold, history.snapshot_hold));
-  hold_->LingerFor(history.snapshot_hold);
-  holding_.Spawn(PrepareForLateResume());
+  protection_.emplace(protections_, ProtectionFor::kScan, std::move(rest),
+                      std::max(history.subscription_hold, history.snapshot_hold));
+  protection_->LingerFor(history.snapshot_hold);
+  protecting_.Spawn(PrepareForLateResume());
 }
 
 // The reader also notices a break late. Each stop of a node makes one, and so does the age of a
 // connection with TLS.
 Task<> KvScan::PrepareForLateResume() {
   co_await scheduler_->Sleep(kShortScanMax);
-  if (hold_.has_value()) hold_->LingerFor(Duration::max());
+  if (protection_.has_value()) protection_->LingerFor(Duration::max());
 }
 
 Instant KvScan::DeadlineOfStep() const {
@@ -344,11 +344,11 @@ Instant KvScan::DeadlineOfStep() const {
 }
 
 // The pages go on meanwhile. After a failure, the next one tries again if that can help.
-Task<> KvScan::TakeHoldMeanwhile() {
-  const AnswerOr<uint64_t> held = co_await hold_->Take(request_.at(), DeadlineOfStep());
+Task<> KvScan::ProtectMeanwhile() {
+  const AnswerOr<uint64_t> held = co_await protection_->Take(request_.at(), DeadlineOfStep());
   if (held.ok()) co_return;
-  hold_.reset();
-  hold_refused_ = !IsNotExecuted(held.outcome());
+  protection_.reset();
+  protection_refused_ = !IsNotExecuted(held.outcome());
 }
 
 }  // namespace rasputin::server

@@ -62,12 +62,12 @@ class KvScan {
                absl::Cord* page);
   Task<> AwaitClient();
 
-  // Begins to hold the rest of the scan at its version, if that is needed.
-  void HoldRest(bool is_slow);
-  void NewHold();
+  // Begins to protect the rest of the scan at its version, if that is needed.
+  void ProtectRest(bool is_slow);
+  void NewProtection();
   Task<> PrepareForLateResume();
   Instant DeadlineOfStep() const;
-  Task<> TakeHoldMeanwhile();
+  Task<> ProtectMeanwhile();
 
   const FrontOptions* const options_;
   FrontCounters* const counters_;
@@ -86,9 +86,9 @@ class KvScan {
   const bool without_waiters_;
   bool read_index_;
   Instant reports_at_;  // From this time on, a page without rows is sent as well.
-  std::optional<ProtectedTimestamps::Hold> hold_;  // It keeps `request_.at` readable.
-  bool hold_refused_ = false;                      // Another try would not help.
-  TaskGroup holding_{scheduler_};
+  std::optional<ProtectedTimestamps::Protection> protection_;  // It keeps `request_.at` readable.
+  bool protection_refused_ = false;                            // Another try would not help.
+  TaskGroup protecting_{scheduler_};
 };
 
 }  // namespace rasputin::server

@@ -44,7 +44,7 @@ class GroupMonitor : public FrontPart {
       uint64_t offset = 0;
       uint32_t failures = 0;
       bool is_held = false;  // A member has the partition, and no pause keeps the record from it.
-      // The record was held for so long, while the positions of its member had this sum.
+      // The record was held for this long, while the positions of its member had this sum.
       Duration held{};
       uint64_t positions_sum = 0;
       uint64_t stuck_lease_id = 0;

@@ -107,7 +107,7 @@ Task<CallResult> LogLanes::FindStarts() {
   co_return failure;
 }
 
-bool LogLanes::NeedsHold() const {
+bool LogLanes::NeedsProtection() const {
   if (!outlasts_retention_) return false;
   uint64_t ahead = 0;
   for (const Lane& lane : lanes_) {
@@ -155,7 +155,7 @@ CallResult LogLanes::Start(Lane* lane, const Rows& rows) const {
     offset = std::min(oldest, lane->skips_before);
   }
   if (offset > end) return refuse(offset);
-  // The hold of the broken call may still keep the records, which their page will show.
+  // The protection of the broken call may still keep the records, which their page will show.
   const bool may_be_held = outlasts_retention_ && !request_.places().empty();
   if (offset < std::min(oldest, lane->until) && !may_be_held) {
     if (!request_.skip_trimmed()) return refuse(offset);

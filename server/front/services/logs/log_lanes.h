@@ -54,10 +54,10 @@ class LogLanes {
   // Sets all fields of all lanes.
   Task<CallResult> FindStarts();
   // [C-63] Returns whether retention would soon overtake a lane that waits for its turn.
-  bool NeedsHold() const;
+  bool NeedsProtection() const;
   // Returns whether records are left that were there when the call began.
   bool HasFirstRecords() const;
-  // Reads at most this many records from the lane's next offset on. An empty page has the newest
+  // Reads at most this many records from the lane's offset on. An empty page has the newest
   // head.
   Task<RefusalOr<LogAnswer>> NextPage(Lane* lane, uint64_t records, uint64_t size_bytes);
   // Waits until one of the unused lanes [first, end) may have records, or `until`, and learns their

@@ -33,8 +33,8 @@ constexpr uint32_t kLogPagesAtOnce = 8;
 constexpr size_t kLanesPerRead = 16;
 // The idle partitions of a call are read about so often in each idle period, all together.
 constexpr size_t kIdleReadsPerPeriod = 8;
-// The first response waits at most this long for a hold, well within a client's attempt.
-constexpr Duration kHoldWaitMax = std::chrono::seconds(1);
+// The first response waits at most this long for its protection, well within a client's attempt.
+constexpr Duration kProtectionWaitMax = std::chrono::seconds(1);
 
 }  // namespace
 
@@ -63,20 +63,20 @@ class LogReaders::Reader {
 
   Task<CallResult> Run() {
     failure_ = co_await lanes_.FindStarts();
-    if (!HasFailed() && lanes_.NeedsHold()) failure_ = co_await HoldRecords();
+    if (!HasFailed() && lanes_.NeedsProtection()) failure_ = co_await ProtectRecords();
     if (HasFailed()) co_return failure_;
     SendFirst();
     Schedule(0, lanes_.size());
     while (left_ > 0 && !HasFailed()) {
       if (!request_.follow() && due_.empty() && fetches_.empty()) break;
       if (held_) {
-        if (hold_.has_value()) hold_->SetStalled(all_->now(), true);
+        if (protection_.has_value()) protection_->SetStalled(all_->now(), true);
         co_await all_->calls_->AwaitResume(id_);
-        if (hold_.has_value()) hold_->SetStalled(all_->now(), false);
+        if (protection_.has_value()) protection_->SetStalled(all_->now(), false);
         held_ = false;
         continue;
       }
-      if (hold_.has_value() && !lanes_.HasFirstRecords()) hold_.reset();
+      if (protection_.has_value() && !lanes_.HasFirstRecords()) protection_.reset();
       BeginFetches();
       if (const auto fetch = NextFetched(); fetch != fetches_.end()) {
         Deliver(fetch);
@@ -123,21 +123,22 @@ class LogReaders::Reader {
     news_.NotifyAll();
   }
 
-  // [C-63] Without the hold the read goes on too, and fails if a trim overtakes it.
-  Task<CallResult> HoldRecords() {
+  // [C-63] Without a protected timestamp the read goes on too, and fails if a trim overtakes it.
+  Task<CallResult> ProtectRecords() {
     const bool resumes = !request_.places().empty();
     const auto count = static_cast<uint32_t>(lanes_.size());
     std::vector<CollectionInterval> stream = {
         {collection_, kv::LogPartitionKey(request_.stream(), 0),
          kv::LogPartitionEnd(kv::LogPartitionKey(request_.stream(), count - 1))}};
-    hold_.emplace(all_->protections_, HoldFor::kScan, std::move(stream),
-                  all_->options_->history.snapshot_hold);
+    protection_.emplace(all_->protections_, ProtectionFor::kScan, std::move(stream),
+                        all_->options_->history.snapshot_hold);
     const uint64_t from =
         resumes ? std::min(history_.version, all_->store_->ClockVersion(all_->now())) : 0;
-    const AnswerOr<uint64_t> taken = co_await hold_->Take(from, all_->now().boot + kHoldWaitMax);
-    if (!taken.ok()) hold_.reset();
+    const AnswerOr<uint64_t> taken =
+        co_await protection_->Take(from, all_->now().boot + kProtectionWaitMax);
+    if (!taken.ok()) protection_.reset();
     if (resumes) co_return CallResult();
-    co_return co_await lanes_.FindStarts();  // A trim may have come before the hold.
+    co_return co_await lanes_.FindStarts();  // A trim may have come meanwhile.
   }
 
   // Queues or watches the lanes [first, end). Neighbours that were never used share one watch.
@@ -292,7 +293,7 @@ class LogReaders::Reader {
   // A lane that is not finished is in one of these lists, or is watched.
   std::list<Lane*> due_;
   Fetches fetches_;
-  std::optional<ProtectedTimestamps::Hold> hold_;
+  std::optional<ProtectedTimestamps::Protection> protection_;
   CallResult failure_;
   Instant sent_at_;
   bool held_ = false;  // The client has not yet taken what was sent.

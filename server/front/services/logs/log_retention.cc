@@ -23,8 +23,7 @@ using storage::v1::LogRead;
 constexpr Duration kOnePeriod{1};
 // A rest ends after this long, because the wall clock may have stepped.
 constexpr uint64_t kRestMaxMs = 600'000;
-// A range with many partitions is visited less often. Each period pays for this many pages or
-// trims.
+// Each period pays for this many pages or trims, so many partitions mean rarer visits.
 constexpr int64_t kWorkPerPeriod = 16;
 // This many searches for lagging groups count as one trim, since they write nothing.
 constexpr int64_t kSearchesPerWork = 4;
@@ -35,8 +34,7 @@ constexpr uint64_t kLooksPerRetention = 20;
 // One visit gives baselines to at most this many groups, and waits this long for each.
 constexpr size_t kBeginsOfVisitMax = 16;
 constexpr Duration kBeginTimeMax = std::chrono::seconds(2);
-// While the cluster version allows no baselines, a range that needs some rests for this many
-// periods.
+// A range rests for this many periods if it needs baselines that the cluster version forbids.
 constexpr int kPeriodsPerVersionCheck = 10;
 
 // Looks once at all heads of a range. The due partitions of one page are trimmed side by side.

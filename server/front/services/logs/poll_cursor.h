@@ -25,7 +25,7 @@ struct PollCursor {
   };
 
   // Returns the default cursor unless Encode has made the bytes for the same `owner`, and they fit
-  // so many partitions.
+  // this many partitions.
   static PollCursor Decode(absl::string_view bytes, absl::string_view owner, uint32_t partitions);
   std::string Encode(absl::string_view owner) const;
 

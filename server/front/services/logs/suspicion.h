@@ -43,7 +43,7 @@ class Suspicion {
   void Claim(uint64_t records, uint64_t now_ms, const OtherCauses& others);
   // The member gives the partition up between two deliveries.
   void Release();
-  // The member gets so many records alone.
+  // The member gets this many records alone.
   void Deliver(uint64_t records, uint64_t now_ms);
 
  private:

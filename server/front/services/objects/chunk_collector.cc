@@ -23,7 +23,7 @@ using storage::v1::ObjectNotesDue;
 constexpr Duration kNextPeriod(1);
 // While a range has notes, the clock and the free space are looked at after this many periods.
 constexpr int kPeriodsWithNotes = 3;
-// In each period a store makes so many full reads that find nothing.
+// In each period a store makes this many full reads that find nothing.
 constexpr uint64_t kVainReadsPerPeriod = 2;
 // A pass is forgotten after this time without a read, because its range may be led elsewhere.
 constexpr Duration kPassAgeMax = std::chrono::hours(24);

@@ -220,8 +220,8 @@ Task<CallResult> ObjectCalls::PutPiece(OpenCall call) {
     co_return RefuseInvalid(
         absl::InvalidArgumentError("the piece does not have its CRC-32C: send it again"));
   }
-  Uploads::Piece chunk{request.upload_id(), request.offset(), std::move(data), crc};
-  co_return Confirm(co_await Shield(&tasks_, uploads_.PutPiece(*target, std::move(chunk))));
+  Uploads::Chunk chunk{request.upload_id(), request.offset(), std::move(data), crc};
+  co_return Confirm(co_await Shield(&tasks_, uploads_.PutChunk(*target, std::move(chunk))));
 }
 
 Task<CallResult> ObjectCalls::ProlongUpload(OpenCall call) {

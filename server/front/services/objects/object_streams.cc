@@ -209,9 +209,9 @@ class ObjectStreams::PutStream : public Stream {
   }
 
   // Moves the next bytes from `waiting_` into the head's size and checksum.
-  Uploads::Piece CutChunk() {
+  Uploads::Chunk CutChunk() {
     storage::v1::ObjectHead& head = *put_.mutable_head();
-    Uploads::Piece chunk{upload_id_, head.size(), waiting_.Subcord(0, piece_bytes())};
+    Uploads::Chunk chunk{upload_id_, head.size(), waiting_.Subcord(0, piece_bytes())};
     const size_t size = chunk.bytes.size();
     waiting_.RemovePrefix(size);
     chunk.crc32c = api::Crc32c(chunk.bytes);
@@ -231,13 +231,13 @@ class ObjectStreams::PutStream : public Stream {
     return std::nullopt;
   }
 
-  Task<> Send(ObjectTarget step, Uploads::Piece chunk) {
-    RangeAnswer answer = co_await Launch(uploads().PutPiece(step, chunk));
+  Task<> Send(ObjectTarget step, Uploads::Chunk chunk) {
+    RangeAnswer answer = co_await Launch(uploads().PutChunk(step, chunk));
     // The client could only begin again, so the node is patient in its place.
     while (answer.outcome() == Outcome::kOverloaded &&
            scheduler_->now().boot + 2 * kOverloadPause < step.deadline) {
       co_await scheduler_->Sleep(kOverloadPause);
-      answer = co_await Launch(uploads().PutPiece(step, chunk));
+      answer = co_await Launch(uploads().PutChunk(step, chunk));
     }
     if (!answer.ok() && !failure_.has_value()) failure_ = Fail(std::move(answer));
     --under_way_;

@@ -105,7 +105,7 @@ Task<AnswerOr<ObjectUpload>> Uploads::Extend(ObjectTarget target, Operation oper
   co_return upload;
 }
 
-Task<RangeAnswer> Uploads::PutPiece(ObjectTarget target, Piece chunk) {
+Task<RangeAnswer> Uploads::PutChunk(ObjectTarget target, Chunk chunk) {
   target.id.reset();
   const auto known = known_.find({chunk.upload_id, target.collection, target.name});
   const bool is_fresh =
@@ -125,7 +125,7 @@ Task<RangeAnswer> Uploads::PutPiece(ObjectTarget target, Piece chunk) {
                           "the nodes, or raise --object-upload-seconds");
 }
 
-Task<RangeAnswer> Uploads::Send(ObjectTarget target, Piece chunk, ObjectUpload upload) {
+Task<RangeAnswer> Uploads::Send(ObjectTarget target, Chunk chunk, ObjectUpload upload) {
   const uint32_t full = upload.piece_bytes();
   if (chunk.bytes.empty() || chunk.bytes.size() > full || chunk.offset % full != 0) {
     co_return RefusedAnswer(

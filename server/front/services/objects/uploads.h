@@ -20,7 +20,7 @@ namespace rasputin::server {
 
 class Uploads {
  public:
-  struct Piece {
+  struct Chunk {
     uint64_t upload_id = 0;
     uint64_t offset = 0;
     absl::Cord bytes;
@@ -43,7 +43,7 @@ class Uploads {
   Task<AnswerOr<object::v1::BeginUploadResponse>> Begin(ObjectTarget target, Terms terms);
   Task<AnswerOr<storage::v1::ObjectUpload>> Prolong(ObjectTarget target, uint64_t upload_id);
   // Prolongs the upload first, unless this node has done so within the period.
-  Task<RangeAnswer> PutPiece(ObjectTarget target, Piece chunk);
+  Task<RangeAnswer> PutChunk(ObjectTarget target, Chunk chunk);
   // Counts the chunks, and publishes them if they have the size of the head in `put`, and with
   // `checks_crc` its checksum. Answers with an object.v1.PutResponse.
   Task<RangeAnswer> Publish(ObjectTarget target, storage::v1::ObjectCommand put, bool checks_crc);
@@ -62,7 +62,7 @@ class Uploads {
   Task<AnswerOr<storage::v1::ObjectTally>> Count(ObjectTarget target, uint64_t upload_id);
   Task<AnswerOr<storage::v1::ObjectUpload>> Extend(ObjectTarget target, kv::Operation operation,
                                                    storage::v1::ObjectCommand command);
-  Task<RangeAnswer> Send(ObjectTarget target, Piece chunk, storage::v1::ObjectUpload upload);
+  Task<RangeAnswer> Send(ObjectTarget target, Chunk chunk, storage::v1::ObjectUpload upload);
 
   const FrontOptions* const options_;
   FrontCounters* const counters_;

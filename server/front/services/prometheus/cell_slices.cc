@@ -14,7 +14,7 @@
 namespace rasputin::server {
 namespace {
 
-// The points of so much time share a slice, or those of a shorter first level.
+// The points of this much time share a slice, or those of a shorter first level.
 constexpr uint64_t kSliceMs = 10'000;
 // PromQL draws about this many steps at most. Points that are closer than those are joined.
 constexpr uint64_t kGraphStepsMax = 10'000;

@@ -39,7 +39,7 @@ constexpr size_t kWantedSeriesMax = 4096;
 // One turn of the event loop does about the work of this many samples.
 constexpr size_t kResultTurnWork = 1 << 16;
 constexpr size_t kOutputBatchWork = 1 << 13;
-// A series and a native histogram cost as much as so many samples.
+// A series and a native histogram cost as much as this many samples.
 constexpr size_t kObjectWork = 128;
 // The cells of this copy are those of TotalPoints. It is no UTF-8, so no replica has it.
 constexpr char kRankOfTotals[] = "\xff";

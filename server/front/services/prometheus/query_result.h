@@ -72,7 +72,7 @@ class QueryResult {
     enum class State : uint8_t { kHeld, kDropped, kWanted, kUsed };
 
     State state = State::kHeld;
-    uint64_t bytes = 0;           // It takes so much while it is held.
+    uint64_t bytes = 0;           // It takes this much while it is held.
     std::vector<HeldCell> cells;  // They have samples or native histograms.
     std::list<SeriesFamily> families;
     std::map<std::string, std::vector<HeldCell>> totals;  // For total_points.h, by their key.

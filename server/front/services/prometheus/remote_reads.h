@@ -42,7 +42,7 @@ class RemoteReads : public FrontPart {
   Dispatcher* const dispatcher_;
   CallTable* const calls_;
   Items* const items_;
-  uint64_t bytes_ = 0;  // All readings together hold so much memory.
+  uint64_t bytes_ = 0;  // All readings together hold this much memory.
   std::map<std::string, Instant>
       outages_;  // Until then, reads of a collection hardly wait for a leader.
 };

@@ -18,7 +18,7 @@ constexpr uint64_t kPromqlLookBackMs = 300'000;
 // OpenTelemetry exports so often by default.
 constexpr uint64_t kUsualExportMs = 60'000;
 constexpr uint64_t kSpacingMinMs = 1000;
-// The brackets of a query hold so many samples of a pause, unless they are short.
+// The brackets of a query hold this many samples of a pause, unless they are short.
 constexpr uint64_t kPauseSamples = 20;
 
 class TimeChooser {

@@ -20,7 +20,8 @@
 
 namespace rasputin::server {
 
-// A longer time without a cell is a pause. The cells so far around a window have a say in it.
+// A series without a cell for longer than this has paused. So a read also needs the cells that lie
+// up to this long before and after its window.
 inline constexpr uint64_t kSeriesPauseMs = 120'000;
 
 struct CellTimes {

@@ -159,7 +159,7 @@ uint64_t CellPoints::AddChains(absl::string_view points) {
   return first_ms;
 }
 
-// A restored mark may have any bytes.
+// A restored last point may have any bytes.
 void CellPoints::AddNative(const HeldCell& cell, const api::LastPoint& last_point,
                            uint64_t exact_from_ms) {
   std::string exact(NativeOfLastPoint(last_point));

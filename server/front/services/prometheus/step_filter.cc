@@ -18,7 +18,7 @@
 namespace rasputin::server {
 namespace {
 
-// Without brackets, a selector begins so long before its first step by default.
+// Without brackets, a selector begins this long before its first step by default.
 constexpr int64_t kDefaultLookBackMs = 300'000;
 // Prometheus allows a graph 11,000 steps. Only a subquery has more.
 constexpr int64_t kFilteredStepsMax = 20'000;

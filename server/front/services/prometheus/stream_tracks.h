@@ -20,7 +20,7 @@ class StreamTracks {
  public:
   // The last track takes all further streams.
   static constexpr uint32_t kTracksMax = 64;
-  // A stream takes about so much memory here, or in TracksOfStreams.
+  // A stream takes about this much memory here, or in TracksOfStreams.
   static constexpr size_t kStreamBytes = 64;
 
   // The stream has lived at least from the one time to the other. Returns whether it is new.

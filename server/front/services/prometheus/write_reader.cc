@@ -37,9 +37,9 @@ constexpr size_t kWrittenSamplesMax = 128;
 // A portion has about this many samples of known series. A larger series needs no journal.
 constexpr size_t kKnownSamplesMax = 10'000;
 constexpr size_t kKnownSeriesBytesMax = 64 << 10;
-// So many labels are enough for an error that gives their number.
+// This many labels are enough for an error that gives their number.
 constexpr size_t kWrittenLabelsMax = 16 * api::kLabelsMax;
-// A refusal quotes so many bytes of a name.
+// A refusal quotes this many bytes of a name.
 constexpr size_t kQuotedBytesMax = 256;
 
 absl::Status MalformedWrite() {

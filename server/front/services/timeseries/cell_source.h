@@ -132,7 +132,7 @@ struct IngestResult {
   size_t recorded = 0;  // Cells, including repeats.
   size_t refused = 0;   // Points, samples and exemplars.
   std::string reasons;  // The first few different ones.
-  // Ranges have refused so many of them.
+  // Ranges have refused this many of them.
   size_t samples_left_out = 0;
   size_t natives_left_out = 0;
 };

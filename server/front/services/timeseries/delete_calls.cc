@@ -50,7 +50,7 @@ class DeleteCalls::Deletion {
     read_.set_query(query.SerializeAsString());
     read_.set_end(kv::ItemEnd(request_.metric()));
     read_.set_steps_max(owner_->options_->timeseries.page_steps);
-    // The caller's permissions were judged by the metric alone. No key is longer, even if it is
+    // Permissions were judged by the metric alone. No key is longer, even if it is
     // escaped.
     const std::string& token = request_.page_token();
     next_ = token.empty() ? kv::ItemKey(request_.metric()) : token;

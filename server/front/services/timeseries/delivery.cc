@@ -64,7 +64,7 @@ std::string ExplainFate(kv::CellFate fate, const RecordCommand& command) {
 }
 
 // Gives the cell the form that ranges read in a command without `by_identity`.
-void DescribeByLineage(RecordedCell* cell) {
+void DescribeForOlderRanges(RecordedCell* cell) {
   if (cell->lineage() == 0) return;
   storage::v1::RunningTotal more;
   more.set_lineage(cell->lineage());
@@ -109,7 +109,7 @@ class CellSender::Delivery {
     for (RecordedCell& cell : cells_) {
       cell.set_place(static_cast<uint32_t>(sorted_.size()));
       sorted_.push_back(&cell);
-      if (!command_.by_identity()) DescribeByLineage(&cell);
+      if (!command_.by_identity()) DescribeForOlderRanges(&cell);
     }
     // In the order of time, the points of streams let a range decode each cell only once.
     std::stable_sort(sorted_.begin(), sorted_.end(), [](const auto* a, const auto* b) {

@@ -25,7 +25,7 @@ namespace rasputin::server {
 namespace {
 
 constexpr Duration kHandoverStepDuration = std::chrono::seconds(30);
-// A replica applies so many in a few milliseconds.
+// A replica applies this many in a few milliseconds.
 constexpr size_t kPiecesPerCommand = 256;
 constexpr size_t kHandoverCommandsMax = 2;
 

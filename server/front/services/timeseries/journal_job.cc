@@ -69,7 +69,7 @@ class JournalJob::Tending {
 
  private:
   struct Notes {
-    uint64_t run = 0;  // The newest run had so many batches since that instant.
+    uint64_t run = 0;  // The newest run had this many batches since that instant.
     uint32_t batches = 0;
     Instant since;
     std::optional<Handover> handover;

@@ -18,7 +18,7 @@ namespace {
 constexpr uint32_t kKnownSeconds = 2 * 3600;
 constexpr uint32_t kSweepSeconds = 600;
 constexpr int kShardBits = 6;
-// A series takes at most so much of the index.
+// A series takes at most this much of the index.
 constexpr uint64_t kIndexBytes = 12;
 
 size_t ShardOf(const SeriesHash& hash) { return hash.high >> (64 - kShardBits); }

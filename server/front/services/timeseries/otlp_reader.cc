@@ -248,9 +248,9 @@ absl::Status OtlpReader::MakeCumulative(const PointList& list, storage::v1::Reco
   point_.total.set_is_summary(list.kind == otlp::Metric::kSummary);
   // This has what stays when a Collector describes the same counter in another way.
   if (point_.start_ns != 0) {
-    uint64_t lineage = MixIntoHash(MixIntoHash(library_hash_, list.unit), resource_.pid_hash);
-    lineage = MixIntoHash(MixIntoHash(lineage, point_.start_ns), point_.attributes.hash());
-    cell->set_lineage(std::max<uint32_t>(static_cast<uint32_t>(lineage), 1));
+    uint64_t identity = MixIntoHash(MixIntoHash(library_hash_, list.unit), resource_.pid_hash);
+    identity = MixIntoHash(MixIntoHash(identity, point_.start_ns), point_.attributes.hash());
+    cell->set_lineage(std::max<uint32_t>(static_cast<uint32_t>(identity), 1));
   }
   // [C-57] Without this field, a fill could not tell that an old stream has been counted again.
   point_.total.set_counts_first_total(resource_.counts_first_totals);

@@ -188,9 +188,9 @@ TEST(OtlpReader, AStartFarAheadDoesNotMakeAStreamYoung) {
   }
 }
 
-TEST(OtlpReader, ALineageOutlastsWhatACollectorChanges) {
-  const auto lineage = [](const std::string& resource, const std::string& scope,
-                          const std::string& start = "1") {
+TEST(OtlpReader, ASenderIdentityOutlastsWhatACollectorChanges) {
+  const auto identity = [](const std::string& resource, const std::string& scope,
+                           const std::string& start = "1") {
     const CellPortion portion =
         ReadExport(resource, CounterOf("start_time_unix_nano: " + start), {}, scope);
     storage::v1::RunningTotal total;
@@ -198,12 +198,12 @@ TEST(OtlpReader, ALineageOutlastsWhatACollectorChanges) {
     EXPECT_EQ(total.lineage(), 0u);
     return portion.cells.at(0).lineage();
   };
-  EXPECT_EQ(lineage("", ""), lineage(Attribute("os.type", "linux"), "version: '2'"));
-  const std::set<uint32_t> lineages = {0, lineage("", ""), lineage("", "", "2"),
-                                       lineage("", "name: 'library'"),
-                                       lineage(Attribute("process.pid", "7"), "")};
-  EXPECT_EQ(lineages.size(), 5u);
-  EXPECT_EQ(lineage("", "", "0"), 0u);
+  EXPECT_EQ(identity("", ""), identity(Attribute("os.type", "linux"), "version: '2'"));
+  const std::set<uint32_t> identities = {0, identity("", ""), identity("", "", "2"),
+                                         identity("", "name: 'library'"),
+                                         identity(Attribute("process.pid", "7"), "")};
+  EXPECT_EQ(identities.size(), 5u);
+  EXPECT_EQ(identity("", "", "0"), 0u);
 }
 
 TEST(OtlpReader, FirstTotalsOfAnOldStreamCountIfTheSenderSaysSo) {

@@ -40,7 +40,7 @@ class QueryCalls : public FrontPart {
   Dispatcher* const dispatcher_;
   CallTable* const calls_;
   Items* const items_;
-  uint64_t bytes_ = 0;  // All answers together hold so much memory.
+  uint64_t bytes_ = 0;  // All answers together hold this much memory.
 };
 
 }  // namespace rasputin::server

@@ -29,12 +29,12 @@
 namespace rasputin::server {
 namespace {
 
-// After a pass, even a range that keeps changing is left alone for so long for each series, times
+// After a pass, even a range that keeps changing is left alone for this long for each series, times
 // the number of such ranges. So all passes of a store take less than a hundredth of a core.
 constexpr Duration kPausePerSeries = std::chrono::milliseconds(1);
 // This bounds the effect of a clock that is set meanwhile, and how long ended series still count.
 constexpr Duration kPassPauseMax = std::chrono::hours(1);
-// A visit asks about so many other ranges for each period that passes.
+// A visit asks about this many other ranges for each period that passes.
 constexpr int kQuestionsPerPeriod = 4;
 constexpr Duration kCountsDuration = std::chrono::seconds(2);
 constexpr Duration kNotesSweepPeriod = std::chrono::minutes(1);

@@ -26,7 +26,7 @@ class SenderSample {
   static constexpr Duration kKeptFor = std::chrono::minutes(10);
   static constexpr size_t kSendersMax = 1024;
   static constexpr size_t kResourcesMax = 4;  // Of one sender.
-  // A report has the first so many senders, and as many further ones with several resources.
+  // A report begins with this many senders, and as many further ones with several resources.
   static constexpr size_t kReportedSenders = 8;
 
   // Each `target` has series of its own.

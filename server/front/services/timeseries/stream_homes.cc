@@ -9,7 +9,7 @@ namespace rasputin::server {
 namespace {
 
 constexpr Duration kSilentStreamKept = std::chrono::minutes(10);
-// A stream that has not come with the labels of its home for so long gets another.
+// A stream that has not come with the labels of its home for this long gets another.
 constexpr uint64_t kHomeLeftMs = 10 * 60 * 1000;
 // Further streams are not remembered.
 constexpr size_t kHomesBytesMax = 32 << 20;

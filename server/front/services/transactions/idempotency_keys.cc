@@ -276,7 +276,7 @@ Task<CallResult> IdempotencyKeys::AnswerFromRow(const KeyedCommit* commit, std::
         "operations or in another order: if this is its repeat, treat it as done, and otherwise "
         "give each write a key of its own; not executed");
   }
-  // Such a request names no key, so no right has been checked.
+  // Such a request names no key, so no permission has been checked.
   if (commit->only_asks) {
     answer.clear_results();
     answer.clear_appended();

@@ -34,7 +34,7 @@ struct KeyedCommit {
   std::string row_key;
   std::string digest;  // See IdempotencyRow for this and the next one.
   std::string origin;
-  uint64_t comparisons = 0;      // The comparison of the row follows so many others.
+  uint64_t comparisons = 0;      // The comparison of the row follows this many others.
   bool writes = false;           // Otherwise the commit does not use the key up.
   bool only_asks = false;        // The request has no steps.
   bool was_turned_away = false;  // See CommitCall.

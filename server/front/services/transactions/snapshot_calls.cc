@@ -96,15 +96,16 @@ Task<CallResult> SnapshotCalls::Snapshot(OpenCall call) {
         protections_->CheckProlonging(now(), request.at(), lasts, retention_ms);
     if (!allowed.ok()) co_return ToCallResult(allowed, *router_);
   }
-  // A hold that is refused must be taken back from the ranges, even if the client has gone.
+  // A protection that is refused must be taken back from the ranges, even if the client has gone.
   co_return co_await Shield(&tasks_,
                             Take(std::move(intervals), request.at(), lasts, ordered, deadline));
 }
 
 Task<CallResult> SnapshotCalls::Take(std::vector<CollectionInterval> intervals, uint64_t at,
                                      Duration lasts, bool ordered, Instant deadline) {
-  ProtectedTimestamps::Hold hold(protections_, HoldFor::kSnapshot, std::move(intervals), lasts);
-  const AnswerOr<uint64_t> version = co_await hold.Take(at, deadline);
+  ProtectedTimestamps::Protection protection(protections_, ProtectionFor::kSnapshot,
+                                             std::move(intervals), lasts);
+  const AnswerOr<uint64_t> version = co_await protection.Take(at, deadline);
   if (!version.ok()) co_return ToCallResult(version, *router_);
   if (ordered) co_await order_->WhenPast(*version);
   txn::v1::SnapshotResponse response;

@@ -31,7 +31,7 @@ class SnapshotCalls : public FrontPart {
   Task<CallResult> Snapshot(OpenCall call);
 
  private:
-  // Takes the hold, and answers. With `ordered`, the answer waits for its version [T-26].
+  // Protects the snapshot, and answers. With `ordered`, the answer waits for its version [T-26].
   Task<CallResult> Take(std::vector<CollectionInterval> intervals, uint64_t at, Duration lasts,
                         bool ordered, Instant deadline);
 

@@ -22,15 +22,15 @@ namespace {
 
 using storage::v1::TxnTurn;
 
-// A transaction gets its keys reserved once it has spent this long in turns that it has lost.
+// A transaction gets its keys reserved once its failed attempts with a ticket add up to this time.
 constexpr uint64_t kLostMsMax = 50;
-// A lost turn counts at least this much, also if the clocks of two nodes differ.
-constexpr uint64_t kLostTurnMsMin = 5;
-// A turn reserves so many keys or intervals, and an interval in this many ranges.
+// Each such attempt counts at least this much, even if the clocks of two nodes differ.
+constexpr uint64_t kLostAttemptMsMin = 5;
+// A ticket reserves at most this many keys or intervals, and an interval in as many ranges.
 constexpr int kReservedMax = 16;
 constexpr Duration kReservingTime = std::chrono::milliseconds(400);
 
-RangeCall TurnCallTo(StoreId store, const TxnTurn& body, Instant deadline) {
+RangeCall TicketCallTo(StoreId store, const TxnTurn& body, Instant deadline) {
   RangeCall call;
   call.kind = ForwardKind::kTurn;
   call.store = store;
@@ -41,18 +41,18 @@ RangeCall TurnCallTo(StoreId store, const TxnTurn& body, Instant deadline) {
   return call;
 }
 
-// Returns the keys that a turn names, beginning with its own.
-std::vector<TxnTurn> KeysOf(const TxnTurn& turn) {
+// Returns the keys that a ticket names, beginning with its own.
+std::vector<TxnTurn> KeysOf(const TxnTurn& ticket) {
   std::vector<TxnTurn> keys;
-  if (turn.key().empty() && !turn.is_interval()) return keys;
+  if (ticket.key().empty() && !ticket.is_interval()) return keys;
   TxnTurn& own = keys.emplace_back();
-  own.set_collection(turn.collection());
-  own.set_key(turn.key());
-  own.set_is_interval(turn.is_interval());
-  own.set_end(turn.end());
-  own.set_shared(turn.shared());
-  keys.insert(keys.end(), turn.earlier().begin(),
-              turn.earlier().begin() + std::min(turn.earlier_size(), kReservedMax - 1));
+  own.set_collection(ticket.collection());
+  own.set_key(ticket.key());
+  own.set_is_interval(ticket.is_interval());
+  own.set_end(ticket.end());
+  own.set_shared(ticket.shared());
+  keys.insert(keys.end(), ticket.earlier().begin(),
+              ticket.earlier().begin() + std::min(ticket.earlier_size(), kReservedMax - 1));
   return keys;
 }
 
@@ -63,9 +63,9 @@ bool NameTheSame(const TxnTurn& a, const TxnTurn& b) {
 
 }  // namespace
 
-TxnTurn TicketCalls::Receive(const std::string& turn) const {
+TxnTurn TicketCalls::Receive(const std::string& ticket) const {
   TxnTurn decoded;
-  if (!turn.empty() && !decoded.ParseFromString(turn)) decoded.Clear();
+  if (!ticket.empty() && !decoded.ParseFromString(ticket)) decoded.Clear();
   if (decoded.given_at_ms() != 0)
     decoded.set_ran_ms(NowMs() - std::min(NowMs(), decoded.given_at_ms()));
   return decoded;
@@ -81,14 +81,14 @@ void TicketCalls::Offer(TxnTurn lost, const TxnTurn& last,
                                         "transaction, or use the read-only mode"));
   } else if (last.given_at_ms() != 0) {
     lost.set_ran_ms(ran_ms);
-    lost.set_lost_ms(std::min(last.lost_ms(), kLostMsMax) + std::max(ran_ms, kLostTurnMsMin));
+    lost.set_lost_ms(std::min(last.lost_ms(), kLostMsMax) + std::max(ran_ms, kLostAttemptMsMin));
   }
   for (TxnTurn& earlier : KeysOf(last)) {
     if (NameTheSame(earlier, lost)) {
       // Only those who share a reservation can have written the key in spite of it.
       if (!earlier.shared() || last.reserves()) lost.set_shared(false);
     } else if (lost.earlier_size() + 1 < kReservedMax &&
-               lost.ByteSizeLong() + earlier.ByteSizeLong() < kTurnBytesMax / 2) {
+               lost.ByteSizeLong() + earlier.ByteSizeLong() < kTicketBytesMax / 2) {
       *lost.add_earlier() = std::move(earlier);
     } else if (last.reserves()) {
       response->set_too_slow(
@@ -112,16 +112,16 @@ StoreId TicketCalls::KeeperOf(const std::string& full_key) const {
   return leader.IsSet() ? leader : self_;
 }
 
-std::vector<TicketCalls::Wish> TicketCalls::WishesOf(const TxnTurn& turn) const {
+std::vector<TicketCalls::Wish> TicketCalls::WishesOf(const TxnTurn& ticket) const {
   std::vector<Wish> wishes;
-  if (!turn.reserves()) return wishes;
-  for (const TxnTurn& named : KeysOf(turn)) {
+  if (!ticket.reserves()) return wishes;
+  for (const TxnTurn& named : KeysOf(ticket)) {
     TxnTurn keys;
     keys.set_key(FullKeyOf(named));
-    keys.set_number(turn.number());
+    keys.set_number(ticket.number());
     keys.set_reserves(true);
     keys.set_shared(named.shared());
-    keys.set_ran_ms(turn.ran_ms());
+    keys.set_ran_ms(ticket.ran_ms());
     keys.set_is_interval(named.is_interval());
     const uint64_t collection = api::CollectionOf(keys.key());
     if (named.is_interval())
@@ -137,58 +137,60 @@ std::vector<TicketCalls::Wish> TicketCalls::WishesOf(const TxnTurn& turn) const 
 }
 
 Task<CallResult> TicketCalls::AwaitTurn(OpenCall call, txn::v1::AwaitTurnRequest request) {
-  TxnTurn turn;
-  if (request.queue().size() > kQueueBytesMax || !turn.ParseFromString(request.queue()) ||
-      KeysOf(turn).empty() || turn.number() != 0) {
+  TxnTurn ticket;
+  if (request.queue().size() > kQueueBytesMax || !ticket.ParseFromString(request.queue()) ||
+      KeysOf(ticket).empty() || ticket.number() != 0) {
     co_return RefuseInvalid(absl::InvalidArgumentError(
         "the queue is malformed: pass that of a CommitResponse on unchanged"));
   }
   const Duration wait =
       std::clamp<Duration>((call.deadline - now().boot) / 2, {}, TicketQueues::kWaitMax);
-  turn.set_waited_ms(request.waited_ms());
-  turn.set_reserves(turn.lost_ms() >= kLostMsMax);
-  co_return co_await Shield(&tasks_,
-                            TakeTurn(call.id, std::move(turn), now().boot + wait, call.deadline));
+  ticket.set_waited_ms(request.waited_ms());
+  ticket.set_reserves(ticket.lost_ms() >= kLostMsMax);
+  co_return co_await Shield(
+      &tasks_, TakeTicket(call.id, std::move(ticket), now().boot + wait, call.deadline));
 }
 
-Task<CallResult> TicketCalls::TakeTurn(CallId id, TxnTurn turn, Instant until, Instant deadline) {
+Task<CallResult> TicketCalls::TakeTicket(CallId id, TxnTurn ticket, Instant until,
+                                         Instant deadline) {
   txn::v1::AwaitTurnResponse response;
   TxnTurn given;
   given.set_store(self_.value());
-  if (turn.shared()) {
+  if (ticket.shared()) {
     // The numbers of keepers are odd.
-    if (turn.reserves()) given.set_number(std::max<uint64_t>(++last_number_ * 2, 2));
+    if (ticket.reserves()) given.set_number(std::max<uint64_t>(++last_number_ * 2, 2));
   } else {
     TxnTurn place;
-    place.set_key(FullKeyOf(turn));
-    place.set_waited_ms(turn.waited_ms());
+    place.set_key(FullKeyOf(ticket));
+    place.set_waited_ms(ticket.waited_ms());
     place.set_wait_ms((until - now().boot) / std::chrono::milliseconds(1));
-    place.set_reserves(turn.reserves());
-    place.set_ran_ms(turn.ran_ms());
+    place.set_reserves(ticket.reserves());
+    place.set_ran_ms(ticket.ran_ms());
     const RangeAnswer answer =
-        co_await dispatcher_->Send(TurnCallTo(KeeperOf(place.key()), place, deadline));
+        co_await dispatcher_->Send(TicketCallTo(KeeperOf(place.key()), place, deadline));
     if (answer.outcome() == range::Outcome::kOverloaded) co_return ToCallResult(answer, *router_);
     if (answer.ok() && answer.response.body.empty()) co_return OkResult(response);
-    // If the keeper has failed, the client runs without a real turn, and so finds the next leader.
+    // If the keeper has failed, the client runs without a real ticket, and so finds the next
+    // leader.
     if (answer.ok()) given = Receive(std::string(answer.response.body));
   }
-  turn.set_store(given.store());
-  turn.set_number(given.number());
-  if (turn.number() == 0) turn.set_reserves(false);
-  const bool is_reserved = co_await Reserve(&turn, until);
-  turn.set_given_at_ms(NowMs());
-  if (is_reserved) response.set_turn(turn.SerializeAsString());
-  if (!is_reserved || !calls_->Contains(id)) End(turn);
+  ticket.set_store(given.store());
+  ticket.set_number(given.number());
+  if (ticket.number() == 0) ticket.set_reserves(false);
+  const bool is_reserved = co_await Reserve(&ticket, until);
+  ticket.set_given_at_ms(NowMs());
+  if (is_reserved) response.set_turn(ticket.SerializeAsString());
+  if (!is_reserved || !calls_->Contains(id)) End(ticket);
   co_return OkResult(response);
 }
 
-Task<bool> TicketCalls::Reserve(const TxnTurn* turn, Instant until) {
+Task<bool> TicketCalls::Reserve(const TxnTurn* ticket, Instant until) {
   ParallelCalls<StoreId> calls(scheduler_, dispatcher_);
-  while (turn->reserves()) {
+  while (ticket->reserves()) {
     const Instant deadline = now().boot + kReservingTime;
-    const std::vector<Wish> wishes = WishesOf(*turn);
+    const std::vector<Wish> wishes = WishesOf(*ticket);
     for (const Wish& wish : wishes)
-      calls.Send(TurnCallTo(wish.store, wish.keys, deadline), wish.store);
+      calls.Send(TicketCallTo(wish.store, wish.keys, deadline), wish.store);
     Duration pause{};
     while (calls.under_way() > 0) {
       const auto arrival = co_await calls.Next();
@@ -210,10 +212,10 @@ Task<bool> TicketCalls::Reserve(const TxnTurn* turn, Instant until) {
     }
     // Nobody waits for a reservation while he holds another.
     TxnTurn release;
-    release.set_number(turn->number());
+    release.set_number(ticket->number());
     release.set_reserves(true);
     for (const Wish& wish : wishes)
-      calls.Send(TurnCallTo(wish.store, release, deadline), wish.store);
+      calls.Send(TicketCallTo(wish.store, release, deadline), wish.store);
     while (calls.under_way() > 0) co_await calls.Next();
     co_await SleepUntil(std::min(now().boot + pause, until));
     if (now().boot >= until) co_return false;
@@ -221,12 +223,12 @@ Task<bool> TicketCalls::Reserve(const TxnTurn* turn, Instant until) {
   co_return true;
 }
 
-void TicketCalls::End(const TxnTurn& turn) {
-  if (turn.number() == 0) return;
-  std::set<StoreId> stores = {StoreId(turn.store())};
-  for (const Wish& wish : WishesOf(turn)) stores.insert(wish.store);
+void TicketCalls::End(const TxnTurn& ticket) {
+  if (ticket.number() == 0) return;
+  std::set<StoreId> stores = {StoreId(ticket.store())};
+  for (const Wish& wish : WishesOf(ticket)) stores.insert(wish.store);
   TxnTurn end;
-  end.set_number(turn.number());
+  end.set_number(ticket.number());
   for (const StoreId store : stores) {
     if (store == self_ || router_->FindStore(store.value()) != nullptr)
       tasks_.Spawn(Send(store, end));
@@ -235,7 +237,7 @@ void TicketCalls::End(const TxnTurn& turn) {
 
 Task<> TicketCalls::Send(StoreId store, TxnTurn end) {
   const Instant deadline = now().boot + TicketQueues::kWaitMax;
-  co_await dispatcher_->Send(TurnCallTo(store, end, deadline));
+  co_await dispatcher_->Send(TicketCallTo(store, end, deadline));
 }
 
 }  // namespace rasputin::server

@@ -1,7 +1,7 @@
-// Offers queues, serves TxnService.AwaitTurn, and ends turns [T-67] [T-71].
+// Offers queues, serves TxnService.AwaitTurn, and ends tickets [T-67] [T-71].
 //
-// What a transaction has lost so far travels with the client, in its queue and its turn. The class
-// only finds the stores that keep queues and reservations
+// What a transaction has lost so far travels with the client, in its queue and its ticket. The
+// class only finds the stores that keep queues and reservations
 // (server/front/transactions/ticket_queues.h). It is not thread-safe.
 
 #ifndef RASPUTIN_SERVER_FRONT_SERVICES_TRANSACTIONS_TICKET_CALLS_H_
@@ -36,15 +36,15 @@ class TicketCalls : public FrontPart {
 
   Task<CallResult> AwaitTurn(OpenCall call, txn::v1::AwaitTurnRequest request);
 
-  // Decodes CommitRequest.turn, and notes how long its run has taken so far. One that is malformed
-  // counts as none. Only a task may call this.
-  TxnTurn Receive(const std::string& turn) const;
+  // Decodes CommitRequest.turn, and notes how long its attempt has taken so far. One that is
+  // malformed counts as none. Only a task may call this.
+  TxnTurn Receive(const std::string& ticket) const;
   // Sets `queue` and `too_slow` for a transaction that has lost the user's key or the interval in
-  // `lost`, with the turn `last`. It is `shared` unless the transaction is known to write it. Only
-  // a task may call this.
+  // `lost`, with the ticket `last`. It is `shared` unless the transaction is known to write it.
+  // Only a task may call this.
   void Offer(TxnTurn lost, const TxnTurn& last, txn::v1::CommitResponse* response) const;
-  // It does nothing if the turn has ended.
-  void End(const TxnTurn& turn);
+  // It does nothing if the ticket has ended.
+  void End(const TxnTurn& ticket);
 
  private:
   // A request to reserve keys, with the store that leads them.
@@ -56,12 +56,12 @@ class TicketCalls : public FrontPart {
   uint64_t NowMs() const { return store_->ClockVersion(now()) >> 16; }
   std::string FullKeyOf(const TxnTurn& named) const;
   StoreId KeeperOf(const std::string& full_key) const;
-  std::vector<Wish> WishesOf(const TxnTurn& turn) const;
+  std::vector<Wish> WishesOf(const TxnTurn& ticket) const;
 
-  // Waits in the queue. If the client has gone by then, the turn ends at once.
-  Task<CallResult> TakeTurn(CallId id, TxnTurn turn, Instant until, Instant deadline);
-  // Returns false if the keys of the turn are not to be had until then.
-  Task<bool> Reserve(const TxnTurn* turn, Instant until);
+  // Waits in the queue. If the client has gone by then, the ticket ends at once.
+  Task<CallResult> TakeTicket(CallId id, TxnTurn ticket, Instant until, Instant deadline);
+  // Returns false if the keys of the ticket are not to be had until then.
+  Task<bool> Reserve(const TxnTurn* ticket, Instant until);
   Task<> Send(StoreId store, TxnTurn end);
 
   const FrontOptions* const options_;

@@ -64,7 +64,7 @@ std::string EncodeCommit(const txn::v1::CommitRequest& commit, const CommitField
   return encoded;
 }
 
-// These three turn an encoded request into a CommitRequest. They return false if it is malformed.
+// These three convert an encoded request to a CommitRequest. They return false if it is malformed.
 bool RewriteSetAsCommit(const CommitFields& more, absl::Cord* request) {
   kv::v1::SetRequest set;
   if (!set.ParseFromString(std::string(*request))) return false;
@@ -190,11 +190,13 @@ const TxnRequest::Collection* CollectionOfKey(const TxnRequest& request, const s
   return nullptr;
 }
 
-// [T-96] Adds what the next read of the run needs.
-void DescribeRun(const TxnRequest& request, const RunReads& run, absl::Cord* response) {
+// [T-96] Adds what the next read of an interactive transaction needs.
+void DescribeReads(const TxnRequest& request, const InteractiveReads& interactive,
+                   absl::Cord* response) {
   txn::v1::CommitResponse more;
-  more.set_read_version(run.read_version != 0 ? run.read_version : VersionIn(*response));
-  for (const storage::v1::TxnComparison& summed : run.summary) {
+  more.set_read_version(interactive.read_version != 0 ? interactive.read_version
+                                                      : VersionIn(*response));
+  for (const storage::v1::TxnComparison& summed : interactive.summary) {
     txn::v1::Comparison* named = more.add_summary();
     named->set_collection(CollectionOfKey(request, summed.key())->name);
     named->set_key(std::string(api::UserKeyOf(summed.key())));
@@ -243,11 +245,11 @@ Task<CallResult> TxnCalls::Commit(OpenCall call) {
 
 Task<CallResult> TxnCalls::CarryOut(OpenCall call, TxnRequest* parsed, KeyedCommit* keyed) {
   TxnRequest& request = *parsed;
-  const storage::v1::TxnTurn turn = turns_->Receive(request.turn);
-  // A read keeps the turn unless it ends the run.
-  bool ends_turn = !request.within_run;
-  absl::Cleanup end_turn = [&] {
-    if (ends_turn) turns_->End(turn);
+  const storage::v1::TxnTurn ticket = tickets_->Receive(request.ticket);
+  // A read keeps the ticket unless it ends the client's attempt.
+  bool ends_ticket = !request.within_run;
+  absl::Cleanup end_ticket = [&] {
+    if (ends_ticket) tickets_->End(ticket);
   };
 
   if (request.id.has_value()) request.transaction->set_fingerprint(FingerprintOfCommit(request));
@@ -269,13 +271,13 @@ Task<CallResult> TxnCalls::CarryOut(OpenCall call, TxnRequest* parsed, KeyedComm
     if (!attached.ok()) co_return ToCallResult(attached, *router_);
   }
 
-  if (turn.reserves()) transaction->set_turn(turn.number());
-  CommitCall commit{request.transaction, request.id, call.deadline, turn.number() != 0};
-  RunReads run;
-  run.wants_summary =
+  if (ticket.reserves()) transaction->set_turn(ticket.number());
+  CommitCall commit{request.transaction, request.id, call.deadline, ticket.number() != 0};
+  InteractiveReads interactive;
+  interactive.wants_summary =
       request.has_summary || transaction->comparisons_size() + request.interval_rows >=
                                  options_->transactions.summary_reads_min;
-  if (request.within_run) commit.run = &run;
+  if (request.within_run) commit.interactive = &interactive;
   bool was_turned_away = false;
   commit.was_turned_away = &was_turned_away;
   RangeAnswer answer = co_await coordinator_->Commit(std::move(commit));
@@ -284,8 +286,9 @@ Task<CallResult> TxnCalls::CarryOut(OpenCall call, TxnRequest* parsed, KeyedComm
   if (LacksKeptKey(request, parsed_comparisons, answer)) {
     if (request.given_comparisons == 0) co_return RefuseWithoutKeptKey();
     // The ranges name any comparison that fails. One of the client's goes first, because the next
-    // run of a transaction may not set this key at all.
-    CommitCall check{GivenComparisonsOf(request), std::nullopt, call.deadline, turn.number() != 0};
+    // attempt of the client may not set this key at all.
+    CommitCall check{GivenComparisonsOf(request), std::nullopt, call.deadline,
+                     ticket.number() != 0};
     answer = co_await coordinator_->Commit(std::move(check));
     if (answer.ok() && FailedIn(*transaction, answer.response.body) == nullptr)
       co_return RefuseWithoutKeptKey();
@@ -293,16 +296,16 @@ Task<CallResult> TxnCalls::CarryOut(OpenCall call, TxnRequest* parsed, KeyedComm
   CallResult result = ToCallResult(answer, *router_);
   if (!answer.ok()) co_return result;
   const storage::v1::TxnComparison* failed = FailedIn(*transaction, result.body);
-  if (failed == nullptr && request.within_run) DescribeRun(request, run, &result.body);
+  if (failed == nullptr && request.within_run) DescribeReads(request, interactive, &result.body);
   if (failed != nullptr && !failed->has_unchanged()) {
-    ends_turn = true;
-    OfferQueue(request, *failed, turn, &result.body);
+    ends_ticket = true;
+    OfferQueue(request, *failed, ticket, &result.body);
   }
-  std::move(end_turn).Invoke();
+  std::move(end_ticket).Invoke();
   NameAppended(*appended, &result.body);
   RenumberFailedComparison(request.comparison_numbers, &result.body);
   if (*ordered_by_time)
-    co_await order_->WhenPast(std::max(VersionIn(answer.response.body), run.highest_floor));
+    co_await order_->WhenPast(std::max(VersionIn(answer.response.body), interactive.highest_floor));
   co_return result;
 }
 
@@ -381,9 +384,9 @@ Task<RefusalOr<bool>> TxnCalls::FindCollections(TxnRequest* request, Instant dea
   co_return ordered_by_time;
 }
 
-// A run that may write nothing needs no turn after its last read.
+// An attempt that may write nothing needs no ticket after its last read.
 void TxnCalls::OfferQueue(const TxnRequest& request, const storage::v1::TxnComparison& failed,
-                          const storage::v1::TxnTurn& turn, absl::Cord* response) const {
+                          const storage::v1::TxnTurn& ticket, absl::Cord* response) const {
   const TxnRequest::Collection* collection = CollectionOfKey(request, failed.key());
   const auto& operations = request.transaction->operations();
   const bool writes = std::any_of(operations.begin(), operations.end(), kv::Writes);
@@ -399,7 +402,7 @@ void TxnCalls::OfferQueue(const TxnRequest& request, const storage::v1::TxnCompa
            (one.key() > failed.key() && one.key() < failed.interval().end());
   }));
   txn::v1::CommitResponse offer;
-  turns_->Offer(std::move(lost), turn, &offer);
+  tickets_->Offer(std::move(lost), ticket, &offer);
   response->Append(offer.SerializeAsString());
 }
 

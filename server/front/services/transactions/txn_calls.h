@@ -34,7 +34,7 @@ class TxnCalls : public FrontPart {
  public:
   TxnCalls(PartList* parts, const FrontOptions* options, api::Router* router, MetaClient* meta,
            CallTable* calls, Coordinator* coordinator, RealTimeOrder* order, LeaseRanges* leases,
-           TicketCalls* turns, IdempotencyKeys* keys)
+           TicketCalls* tickets, IdempotencyKeys* keys)
       : FrontPart(parts),
         options_(options),
         router_(router),
@@ -43,7 +43,7 @@ class TxnCalls : public FrontPart {
         coordinator_(coordinator),
         order_(order),
         leases_(leases),
-        turns_(turns),
+        tickets_(tickets),
         keys_(keys) {}
 
   Task<CallResult> Commit(OpenCall call);
@@ -62,7 +62,7 @@ class TxnCalls : public FrontPart {
   Task<RefusalOr<bool>> FindCollections(TxnRequest* request, Instant deadline);
   // Adds what a transaction needs to run again after a failed comparison [T-67].
   void OfferQueue(const TxnRequest& request, const storage::v1::TxnComparison& failed,
-                  const storage::v1::TxnTurn& turn, absl::Cord* response) const;
+                  const storage::v1::TxnTurn& ticket, absl::Cord* response) const;
 
   const FrontOptions* const options_;
   api::Router* const router_;
@@ -71,7 +71,7 @@ class TxnCalls : public FrontPart {
   Coordinator* const coordinator_;
   RealTimeOrder* const order_;
   LeaseRanges* const leases_;
-  TicketCalls* const turns_;
+  TicketCalls* const tickets_;
   IdempotencyKeys* const keys_;
   Instant next_refusal_ = Instant::min();
 };

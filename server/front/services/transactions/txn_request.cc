@@ -119,8 +119,8 @@ class Parser {
       if (field == 4) ParseOperation(fields->Message(), transaction.add_otherwise());
       if (field == 5) positions_.push_back(fields->span());
       if (field == 6) ParseAppend(fields->Message(), &request_->appends.emplace_back());
-      if (field == 7 && Limit(fields->span().size, kTurnBytesMax, "the turn", "bytes"))
-        bytes_.AppendTo(fields->span(), &request_->turn);
+      if (field == 7 && Limit(fields->span().size, kTicketBytesMax, "the turn", "bytes"))
+        bytes_.AppendTo(fields->span(), &request_->ticket);
       if (field == 8) request_->within_run = fields->number() != 0;
       if (field == 9 &&
           Limit(fields->span().size, kIdempotencyKeyBytesMax, "the idempotency_key", "bytes"))

@@ -23,9 +23,9 @@
 
 namespace rasputin::server {
 
-// A turn repeats its queue, which may have a key of the greatest length.
+// A ticket repeats its queue, which may have a key of the greatest length.
 inline constexpr uint64_t kQueueBytesMax = 9 << 10;
-inline constexpr uint64_t kTurnBytesMax = 10 << 10;
+inline constexpr uint64_t kTicketBytesMax = 10 << 10;
 
 // A txn.v1.LogAppend whose records were checked.
 struct TxnAppend {
@@ -64,7 +64,7 @@ struct TxnRequest {
   std::vector<uint32_t> comparison_numbers;
   // They are not part of `transaction` yet; see txn_appends.h.
   std::vector<TxnAppend> appends;
-  std::string turn;
+  std::string ticket;
   std::string idempotency_key;
   bool within_run = false;
   bool has_summary = false;  // A comparison stands for earlier reads [T-96].

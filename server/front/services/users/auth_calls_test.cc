@@ -323,7 +323,7 @@ TEST_F(AuthCallsTest, PagesOfAListAreBoundedInBytes) {
   EXPECT_FALSE(second.more());
 }
 
-// etcd kept a revoked right on a member that caught up by a snapshot (its issue 13883).
+// etcd kept a revoked permission on a member that caught up by a snapshot (its issue 13883).
 TEST_F(AuthCallsTest, ANodeThatStartsAgainEnforcesOnlyTheWholeNewState) {
   CutOffStore3();
   PutLargeRoles(7);

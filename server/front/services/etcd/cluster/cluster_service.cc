@@ -19,9 +19,9 @@
 namespace rasputin::server {
 namespace {
 
-// An answer waits so long for details that it can do without.
+// An answer waits this long for details that it can do without.
 constexpr Duration kDetailsWait = std::chrono::seconds(1);
-// Disarming waits so long for the alarm's end, and looks at this interval. etcdctl waits for 5 s.
+// Disarming waits this long for the alarm's end, and looks at this interval. etcdctl waits for 5 s.
 constexpr Duration kDisarmWait = std::chrono::seconds(4);
 constexpr Duration kDisarmInterval = std::chrono::milliseconds(100);
 // A former leader looks at this interval whether it has heard of its successor.
@@ -136,7 +136,7 @@ Task<CallResult> ClusterService::Alarm(KeyspaceCall call, etcdserverpb::AlarmReq
   const Instant deadline = EtcdStepDeadline(now(), call.deadline);
   if (request.action() != Request::GET) {
     const auto denial =
-        keyspaces_->CheckAdministrator(call.id, call.collection, ClusterRight::kAnyGrant);
+        keyspaces_->CheckAdministrator(call.id, call.collection, ClusterPermission::kAnyGrant);
     if (denial.has_value()) co_return EtcdRefusal(*denial);
   }
   if (request.action() == Request::ACTIVATE && request.alarm() != etcdserverpb::NONE) {

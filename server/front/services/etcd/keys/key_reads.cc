@@ -15,9 +15,9 @@ namespace {
 
 constexpr Duration kLeaderPatience = std::chrono::seconds(1);
 // More reads of whole pages at a time would only make small ones wait at the replica.
-constexpr uint64_t kPortionsPerLine = 16;
+constexpr uint64_t kPortionsPerBudget = 16;
 // This many clients can be slow to take a part before another one waits for them.
-constexpr uint64_t kPartsPerLine = 128;
+constexpr uint64_t kPartsPerBudget = 128;
 constexpr uint64_t kAnswerPartBytesMax = 1 << 20;
 constexpr uint64_t kSmallAnswerBytesMax = 32 << 10;
 
@@ -32,10 +32,10 @@ bool ComesFromBusyLeader(const CallResult& error) {
 }  // namespace
 
 AnswerSizes::AnswerSizes(const FrontOptions& options)
-    : line_bytes(std::max(options.etcd_answers_bytes_max / 2, kPortionsPerLine)),
-      portion_bytes(line_bytes / kPortionsPerLine),
+    : budget_bytes(std::max(options.etcd_answers_bytes_max / 2, kPortionsPerBudget)),
+      portion_bytes(budget_bytes / kPortionsPerBudget),
       kept_bytes(std::min(options.etcd_whole_answer_bytes_max, portion_bytes)),
-      part_bytes(std::min({kept_bytes, line_bytes / kPartsPerLine, kAnswerPartBytesMax})),
+      part_bytes(std::min({kept_bytes, budget_bytes / kPartsPerBudget, kAnswerPartBytesMax})),
       small_bytes(std::min(kept_bytes, kSmallAnswerBytesMax)) {}
 
 KeyReads::KeyReads(PartList* parts, const FrontOptions* options, CallTable* calls,
@@ -46,8 +46,8 @@ KeyReads::KeyReads(PartList* parts, const FrontOptions* options, CallTable* call
       keyspaces_(keyspaces),
       pins_(pins),
       sizes_(*options_),
-      survey_line_(scheduler_, sizes_.line_bytes),
-      part_line_(scheduler_, sizes_.line_bytes) {}
+      survey_budget_(scheduler_, sizes_.budget_bytes),
+      part_budget_(scheduler_, sizes_.budget_bytes) {}
 
 Task<KeyspaceReadReply> KeyReads::Read(KeyCall call, storage::v1::KeyspaceRead read,
                                        bool is_serializable) {

@@ -29,7 +29,7 @@ struct KeyCall {
 struct AnswerSizes {
   explicit AnswerSizes(const FrontOptions& options);
 
-  uint64_t line_bytes;     // The capacity of each of the two lines.
+  uint64_t budget_bytes;   // The capacity of each of the two budgets.
   uint64_t portion_bytes;  // The share of a call that reads. It bounds how many do so at once.
   uint64_t kept_bytes;     // A survey keeps this much, and measures the rest.
   uint64_t part_bytes;     // The rest is read and sent in parts of this size.
@@ -51,9 +51,9 @@ class KeyReads : public FrontPart {
 
   const AnswerSizes& sizes() const { return sizes_; }
   // This memory is for surveys, and for the answers that they have kept whole.
-  BudgetQueue& surveys() { return survey_line_; }
+  BudgetQueue& surveys() { return survey_budget_; }
   // This is for the parts of larger answers, so that those hold up no others.
-  BudgetQueue& parts() { return part_line_; }
+  BudgetQueue& parts() { return part_budget_; }
   RevisionPins* pins() const { return pins_; }
   // An answer keeps its pin for this long while its client takes nothing.
   Duration pin_duration() const { return options_->history.snapshot_hold; }
@@ -68,8 +68,8 @@ class KeyReads : public FrontPart {
   Keyspaces* const keyspaces_;
   RevisionPins* const pins_;
   const AnswerSizes sizes_;
-  BudgetQueue survey_line_;
-  BudgetQueue part_line_;
+  BudgetQueue survey_budget_;
+  BudgetQueue part_budget_;
   RememberedCounts counts_;
 };
 

@@ -147,25 +147,25 @@ void KeyService::Enqueue(const ClockReading& now, OpenCall call, const Collectio
     elements = CountEtcdTxnElements(call.request.Flatten(), operations_max);
   }
   if (!elements.has_value()) return Refuse(id, EtcdError::kTooManyOperations);
-  const RequestLines::Ticket ticket =
-      lines_.TicketFor(call.keyspace, call.request.size(), *elements);
-  Turn turn = {ticket.line->TryTake(ticket.bytes), ticket.is_long,
-               EtcdStepDeadline(now, call.deadline)};
-  if (turn.share) return Execute(now, call, keyspace, std::move(turn));
-  calls_->Spawn(id, AwaitTurn(std::move(call), ticket, turn.deadline));
+  const RequestBudgets::Demand demand =
+      budgets_.DemandOf(call.keyspace, call.request.size(), *elements);
+  Admitted admitted = {demand.budget->TryTake(demand.bytes), demand.is_long,
+                       EtcdStepDeadline(now, call.deadline)};
+  if (admitted.share) return Execute(now, call, keyspace, std::move(admitted));
+  calls_->Spawn(id, AwaitShare(std::move(call), demand, admitted.deadline));
 }
 
-Task<> KeyService::AwaitTurn(OpenCall call, RequestLines::Ticket ticket, Instant deadline) {
-  Turn turn = {BudgetQueue::Share(), ticket.is_long, deadline};
-  turn.share = co_await ticket.line->Take(ticket.bytes, call.id, call.deadline);
-  if (!turn.share) co_return Refuse(call.id, EtcdError::kTimeout);
+Task<> KeyService::AwaitShare(OpenCall call, RequestBudgets::Demand demand, Instant deadline) {
+  Admitted admitted = {BudgetQueue::Share(), demand.is_long, deadline};
+  admitted.share = co_await demand.budget->Take(demand.bytes, call.id, call.deadline);
+  if (!admitted.share) co_return Refuse(call.id, EtcdError::kTimeout);
   const RefusalOr<Collection> keyspace = co_await keyspaces_->Resolve(call.keyspace, call.deadline);
   if (!keyspace.ok()) co_return calls_->Finish(call.id, keyspace.refusal);
-  Execute(now(), call, *keyspace, std::move(turn));
+  Execute(now(), call, *keyspace, std::move(admitted));
 }
 
 void KeyService::Execute(const ClockReading& now, const OpenCall& call, const Collection& keyspace,
-                         Turn turn) {
+                         Admitted admitted) {
   etcdserverpb::TxnRequest txn;
   if (!Parse(call, PlaceOfRequest(call.rpc, &txn))) return;
   EtcdTxnTraits traits;
@@ -177,10 +177,10 @@ void KeyService::Execute(const ClockReading& now, const OpenCall& call, const Co
   const auto responder =
       std::make_shared<TxnResponder>(&reads_, KeyCallOf(call), std::move(txn), form);
   // The command keeps the share even if the client goes, so leaving makes no room for more.
-  if (traits.writes || turn.is_long) responder->share() = std::move(turn.share);
+  if (traits.writes || admitted.is_long) responder->share() = std::move(admitted.share);
   if (!traits.writes) return calls_->Serve(call.id, RespondToReads(responder));
-  auto on_decided = [this, responder, is_long = turn.is_long](const ClockReading&,
-                                                              DecisionReply decision) {
+  auto on_decided = [this, responder, is_long = admitted.is_long](const ClockReading&,
+                                                                  DecisionReply decision) {
     const CallId id = responder->call().id;
     if (!is_long) responder->share() = BudgetQueue::Share();
     responder->Begin(std::move(decision));
@@ -189,7 +189,7 @@ void KeyService::Execute(const ClockReading& now, const OpenCall& call, const Co
   };
   const etcdserverpb::TxnRequest& request = responder->request();
   combiner_.Add(now, call.keyspace, keyspaces_->CallerOf(call.id, keyspace, request), request,
-                traits, turn.deadline, call.deadline, std::move(on_decided));
+                traits, admitted.deadline, call.deadline, std::move(on_decided));
 }
 
 Task<CallResult> KeyService::RespondToReads(std::shared_ptr<TxnResponder> responder) {

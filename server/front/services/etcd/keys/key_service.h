@@ -26,7 +26,7 @@
 
 namespace rasputin::server {
 
-// The write of another service is repeated until its deadline, but at most for so long.
+// The write of another service is repeated until its deadline, but at most for this long.
 inline constexpr Duration kPatientWriteDuration = 4 * kEtcdCallDuration;
 
 class KeyService : public EtcdService {
@@ -60,10 +60,10 @@ class KeyService : public EtcdService {
     RangeListing listing;
     BudgetQueue::Share share;
   };
-  // What a put, a deletion or a transaction has from its line.
-  struct Turn {
+  // What a put, a deletion or a transaction has from its budget.
+  struct Admitted {
     BudgetQueue::Share share;
-    bool is_long = false;  // See RequestLines::Ticket.
+    bool is_long = false;  // See RequestBudgets::Demand.
     Instant deadline;  // It counts from the arrival, so that all who wait fail without a leader.
   };
 
@@ -81,9 +81,9 @@ class KeyService : public EtcdService {
 
   // These are the steps of a put, a deletion or a transaction.
   void Enqueue(const ClockReading& now, OpenCall call, const Collection& keyspace);
-  Task<> AwaitTurn(OpenCall call, RequestLines::Ticket ticket, Instant deadline);
+  Task<> AwaitShare(OpenCall call, RequestBudgets::Demand demand, Instant deadline);
   void Execute(const ClockReading& now, const OpenCall& call, const Collection& keyspace,
-               Turn turn);
+               Admitted admitted);
   // Serves a transaction without writes. It begins anew if a sweep ends one of its reads.
   Task<CallResult> RespondToReads(std::shared_ptr<TxnResponder> responder);
   Task<DecisionReply> DecideByCommand(const TxnResponder* responder, Collection keyspace,
@@ -95,7 +95,7 @@ class KeyService : public EtcdService {
   bool MayExecute(CallId id, const Collection& keyspace, const etcdserverpb::TxnRequest& txn) const;
 
   KeyReads reads_;
-  RequestLines lines_{scheduler_};
+  RequestBudgets budgets_{scheduler_};
   TxnCombiner combiner_;
   KeyspaceCompactor compactor_;
 };

@@ -22,7 +22,7 @@ namespace {
 constexpr Duration kNextPeriod{1};
 // A visit ends after this long, so that the next one sees a change of the leader or the quota.
 constexpr Duration kSweepingPerVisit = std::chrono::seconds(1);
-// A sweep that a hold or a pin has stopped is tried again after this long.
+// A sweep that a protected timestamp or a pin has stopped is tried again after this long.
 constexpr Duration kSweepRest = std::chrono::seconds(2);
 
 }  // namespace

@@ -17,10 +17,10 @@ namespace {
 
 // Neither protobuf nor etcd's server takes a larger message.
 constexpr uint64_t kEtcdAnswerBytesMax = INT32_MAX;
-// An answer reads so many lists side by side, but fewer if they follow very many changes.
+// An answer reads this many lists side by side, but fewer if they follow very many changes.
 constexpr size_t kListingsMax = 64;
 constexpr uint64_t kChangedBytesMax = 256 << 10;
-// All surveys have the same rank, so one that gives way goes to the end of the line.
+// All surveys have the same rank, so one that gives way goes to the end of the queue.
 constexpr CallId kSurveyRank = 0;
 
 }  // namespace

@@ -4,9 +4,9 @@
 // between the lists, and the answer goes to the client: whole if it is small, and else in parts,
 // while the missing keys are read. Up to 64 lists are read side by side.
 //
-// An answer that waits in the line of parts holds no share of either line, and one that waits in
-// the line of surveys holds none of that. So answers never wait for each other in a circle. The
-// class is deterministic and not thread-safe.
+// An answer that waits for the budget of parts holds no share of either budget, and one that waits
+// for the budget of surveys holds none of that. So answers never wait for each other in a circle.
+// The class is deterministic and not thread-safe.
 
 #ifndef RASPUTIN_SERVER_FRONT_SERVICES_ETCD_KEYS_LISTED_ANSWER_H_
 #define RASPUTIN_SERVER_FRONT_SERVICES_ETCD_KEYS_LISTED_ANSWER_H_
@@ -101,7 +101,7 @@ class ListedAnswer {
   std::vector<ListedKeys> lists_;
   std::vector<Active> active_;  // They are in the order of their lists.
   size_t next_ = 0;             // The survey activates this list next, or it is being sent.
-  uint64_t kept_bytes_ = 0;     // The lists keep so much, apart from the active listings.
+  uint64_t kept_bytes_ = 0;     // The lists keep this much, apart from the active listings.
   std::optional<CallResult> error_;
 
   bool is_cramped_ = false;      // The answer is not small, so the survey needs a share.
@@ -110,7 +110,7 @@ class ListedAnswer {
 
   std::vector<std::string> frame_;
   uint64_t unannounced_bytes_ = 0;  // The size of the answer, until the client is told.
-  uint64_t sorting_bytes_max_ = 0;  // The share has so much for sorting.
+  uint64_t sorting_bytes_max_ = 0;  // The share has this much for sorting.
   absl::Cord unsent_;
 };
 

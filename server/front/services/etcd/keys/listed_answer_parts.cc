@@ -1,7 +1,7 @@
 // The sending of an answer; see listed_answer.h.
 //
 // A part counts as the answer's memory until the client has taken it. The answer then joins the
-// line anew, where older calls come first. So a burst of lists ends in the order of its arrival,
+// queue anew, where older calls come first. So a burst of lists ends in the order of its arrival,
 // while a slow client takes no more than the memory of one part from the others.
 
 #include <glog/logging.h>
@@ -19,7 +19,7 @@
 namespace rasputin::server {
 namespace {
 
-// If a client takes so long for a part, its answer gives back whatever can be read again.
+// If a client takes this long for a part, its answer gives back whatever can be read again.
 constexpr Duration kClientPatience = std::chrono::seconds(5);
 
 absl::Cord AsRangeStreamPage(absl::Cord response) {
@@ -80,7 +80,7 @@ uint64_t ListedAnswer::PlanNextPart() {
   CHECK(list != lists_.end());
   // Each pass of a sort reads the whole interval, so more memory saves much time.
   const bool sorts_much = list->is_sorted && list->missing_bytes > sizes_.part_bytes;
-  sorting_bytes_max_ = sorts_much ? sizes_.line_bytes / 2 : sizes_.portion_bytes;
+  sorting_bytes_max_ = sorts_much ? sizes_.budget_bytes / 2 : sizes_.portion_bytes;
   return std::max(sorting_bytes_max_, list->unfit_bytes);
 }
 

@@ -116,14 +116,14 @@ class RangeListing {
   std::optional<storage::v1::KeyspaceInterval> gap_;
   uint64_t matching_ = 0;
 
-  // A pass over the interval fetches so many keys. Only a sorted list may need several passes.
+  // A pass over the interval fetches this many keys. Only a sorted list may need several passes.
   uint64_t keys_per_pass_ = 0;
   storage::v1::KeyspaceInterval unread_;
-  uint64_t wanted_ = 0;  // The pass is to fetch so many further keys.
+  uint64_t wanted_ = 0;  // The pass is to fetch this many further keys.
   bool has_all_keys_ = false;
   // After its pass, the sorted keys are read again by their names.
   std::optional<SortedKeys> sorted_;
-  size_t names_ = 0;  // The last read has named so many. Before a read, it is the limit for that.
+  size_t names_ = 0;  // The last read has named this many. Before a read, it is the limit for that.
 
   ListedKeys result_;
   std::optional<CallResult> error_;

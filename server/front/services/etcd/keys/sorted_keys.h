@@ -34,7 +34,7 @@ class SortedKeys {
   void BeginPass();
   // Beyond the request's limit or `bytes_max`, the last keys are dropped. One always stays.
   void Add(std::string pair, uint64_t bytes_max);
-  // Takes so many keys from the front, after a whole pass.
+  // Takes this many keys from the front, after a whole pass.
   void Take(size_t count);
 
   const Pairs& pairs() const { return pairs_; }
@@ -45,7 +45,7 @@ class SortedKeys {
  private:
   std::string Remove(Pairs::iterator pair);
 
-  uint64_t left_;  // The limit allows so many further keys.
+  uint64_t left_;  // The limit allows this many further keys.
   Pairs pairs_;
   std::string last_taken_;  // It is empty at first.
   bool is_cut_ = false;

@@ -44,7 +44,7 @@ class TxnCombiner : public FrontPart {
 
  private:
   struct Waiting {
-    size_t bytes = 0;  // The transaction takes so much of the body.
+    size_t bytes = 0;  // The transaction takes this much of the body.
     Decided decided;
   };
   struct Joined {

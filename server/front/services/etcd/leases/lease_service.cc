@@ -19,7 +19,7 @@ constexpr int64_t kTtlSecondsMin = 2;
 constexpr int64_t kTtlSecondsMax = 9'000'000'000;
 // Each lease takes memory at its leader.
 constexpr uint64_t kKeyspaceLeasesMax = 2'000'000;
-// So many grants and revocations of one keyspace are under way at a time, so that other writes
+// This many grants and revocations of one keyspace are under way at a time, so that other writes
 // pass.
 constexpr uint64_t kLeaseChangesAtOnce = 256;
 // This many lists of several pages are gathered at a time.
@@ -30,10 +30,10 @@ constexpr uint64_t kLeaseListingsAtOnce = 2;
 LeaseService::LeaseService(PartList* parts, CallTable* calls, Keyspaces* keyspaces)
     : EtcdService(parts, calls, keyspaces), listings_(scheduler_, kLeaseListingsAtOnce) {}
 
-Task<BudgetQueue::Share> LeaseService::AwaitTurnToChange(const KeyspaceCall& call) {
-  BudgetQueue& line =
+Task<BudgetQueue::Share> LeaseService::AwaitShareToChange(const KeyspaceCall& call) {
+  BudgetQueue& budget =
       changes_.try_emplace(call.keyspace, scheduler_, kLeaseChangesAtOnce).first->second;
-  return line.Take(1, call.id, call.deadline);
+  return budget.Take(1, call.id, call.deadline);
 }
 
 Task<CallResult> LeaseService::LeaseGrant(KeyspaceCall call,
@@ -56,8 +56,8 @@ Task<CallResult> LeaseService::LeaseGrant(KeyspaceCall call,
   *grant.mutable_caller() = keyspaces_->CallerOf(call.id, call.collection);
   grant.mutable_caller()->clear_writable();
   grant.set_ttl_ms(static_cast<uint64_t>(ttl) * 1000);
-  const BudgetQueue::Share turn = co_await AwaitTurnToChange(call);
-  if (!turn) co_return EtcdRefusal(EtcdError::kTimeout);
+  const BudgetQueue::Share share = co_await AwaitShareToChange(call);
+  if (!share) co_return EtcdRefusal(EtcdError::kTimeout);
   KeyspaceWriteReply reply;
   do {
     grant.set_id(chooses_id ? keyspaces_->NewLeaseId(now()) : request.id());
@@ -80,8 +80,8 @@ Task<CallResult> LeaseService::LeaseRevoke(KeyspaceCall call,
   *change.mutable_caller() = keyspaces_->CallerOf(call.id, call.collection);
   change.set_id(request.id());
   const Instant deadline = EtcdStepDeadline(now(), call.deadline);
-  const BudgetQueue::Share turn = co_await AwaitTurnToChange(call);
-  if (!turn) co_return EtcdRefusal(EtcdError::kTimeout);
+  const BudgetQueue::Share share = co_await AwaitShareToChange(call);
+  if (!share) co_return EtcdRefusal(EtcdError::kTimeout);
   const KeyspaceWriteReply reply =
       co_await keyspaces_->Write(call.keyspace, kv::Operation::kKeyspaceRevoke,
                                  absl::Cord(change.SerializeAsString()), deadline, call.deadline);
@@ -128,7 +128,7 @@ Task<CallResult> LeaseService::LeaseTimeToLive(KeyspaceCall call,
 Task<CallResult> LeaseService::ListAttached(const KeyspaceCall* call,
                                             etcdserverpb::LeaseTimeToLiveResponse response) {
   CallResult result = OkResult(response);
-  BudgetQueue::Share turn;
+  BudgetQueue::Share share;
   storage::v1::KeyspaceRead read;
   read.mutable_attached()->set_id(response.id());
   keyspaces_->NameEtcdUser(call->id, &read);
@@ -147,15 +147,15 @@ Task<CallResult> LeaseService::ListAttached(const KeyspaceCall* call,
     result.body.Append(part.SerializeAsString());
     if (!reply.message.more()) co_return std::move(result);
     read.mutable_attached()->set_start(reply.message.resume_key());
-    if (!turn) turn = co_await listings_.Take(1, call->id, call->deadline);
-    if (!turn) co_return EtcdRefusal(EtcdError::kTimeout);
+    if (!share) share = co_await listings_.Take(1, call->id, call->deadline);
+    if (!share) co_return EtcdRefusal(EtcdError::kTimeout);
   }
 }
 
 Task<CallResult> LeaseService::LeaseLeases(KeyspaceCall call,
                                            etcdserverpb::LeaseLeasesRequest /*request*/) {
   CallResult result;
-  BudgetQueue::Share turn;
+  BudgetQueue::Share share;
   storage::v1::KeyspaceRead read;
   read.set_leases_from(0);
   keyspaces_->NameEtcdUser(call.id, &read);
@@ -175,8 +175,8 @@ Task<CallResult> LeaseService::LeaseLeases(KeyspaceCall call,
     }
     result.body.Append(part.SerializeAsString());
     if (!page.more()) co_return std::move(result);
-    if (!turn) turn = co_await listings_.Take(1, call.id, call.deadline);
-    if (!turn) co_return EtcdRefusal(EtcdError::kTimeout);
+    if (!share) share = co_await listings_.Take(1, call.id, call.deadline);
+    if (!share) co_return EtcdRefusal(EtcdError::kTimeout);
   }
 }
 

@@ -1,7 +1,7 @@
 // Serves the service Lease of etcd's API.
 //
 // The leader's replica counts the time [E-13], and keyspace_reaper.h ends the leases that are due.
-// The pages of a list may show different revisions. Changes and long lists wait for their turn
+// The pages of a list may show different revisions. Changes and long lists wait in a queue
 // [E-10]. The service is deterministic and not thread-safe.
 
 #ifndef RASPUTIN_SERVER_FRONT_SERVICES_ETCD_LEASES_LEASE_SERVICE_H_
@@ -28,7 +28,7 @@ class LeaseService : public EtcdService {
   Task<CallResult> LeaseLeases(KeyspaceCall call, etcdserverpb::LeaseLeasesRequest request);
 
  private:
-  Task<BudgetQueue::Share> AwaitTurnToChange(const KeyspaceCall& call);
+  Task<BudgetQueue::Share> AwaitShareToChange(const KeyspaceCall& call);
   // Completes the response with the keys of its lease.
   Task<CallResult> ListAttached(const KeyspaceCall* call,
                                 etcdserverpb::LeaseTimeToLiveResponse response);

@@ -78,7 +78,7 @@ CallResult ToEtcdResult(CallResult result);
 // [C-64] Turns kTooManyRequests into UNAVAILABLE, for a call that etcd's client then makes again.
 // Any other result stays as it is.
 CallResult ToRetriedEtcdResult(CallResult result);
-// Returns whether an encoded WatchResponse refuses a watch for a missing right.
+// Returns whether an encoded WatchResponse refuses a watch for a missing permission.
 bool IsDeniedEtcdWatch(const absl::Cord& response);
 
 }  // namespace rasputin::server

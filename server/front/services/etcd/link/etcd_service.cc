@@ -12,18 +12,18 @@ namespace rasputin::server {
 namespace {
 
 // Alarm and the calls about users depend on more than their name, so their handlers judge them.
-std::optional<ClusterRight> AdministrationRightOf(Rpc rpc) {
+std::optional<ClusterPermission> AdministrationPermissionOf(Rpc rpc) {
   switch (rpc) {
     case Rpc::kEtcdDefragment:
-      return ClusterRight::kAnyGrant;
+      return ClusterPermission::kAnyGrant;
     case Rpc::kEtcdHash:
     case Rpc::kEtcdHashKV:
     case Rpc::kEtcdSnapshot:
-      return ClusterRight::kReadAll;
+      return ClusterPermission::kReadAll;
     case Rpc::kEtcdCompact:
-      return ClusterRight::kWriteAll;
+      return ClusterPermission::kWriteAll;
     case Rpc::kEtcdMoveLeader:
-      return ClusterRight::kOperate;
+      return ClusterPermission::kOperate;
     default:
       return std::nullopt;
   }
@@ -67,9 +67,9 @@ void EtcdService::Admit(const ClockReading& now, OpenCall call, Begin begin) {
 
 std::optional<CallResult> EtcdService::CheckAdministration(const OpenCall& call,
                                                            const Collection& keyspace) const {
-  const std::optional<ClusterRight> right = AdministrationRightOf(call.rpc);
-  if (!right.has_value()) return std::nullopt;
-  const std::optional<EtcdError> error = keyspaces_->CheckAdministrator(call.id, keyspace, *right);
+  const std::optional<ClusterPermission> needed = AdministrationPermissionOf(call.rpc);
+  if (!needed.has_value()) return std::nullopt;
+  const std::optional<EtcdError> error = keyspaces_->CheckAdministrator(call.id, keyspace, *needed);
   if (!error.has_value()) return std::nullopt;
   return EtcdRefusal(*error);
 }

@@ -13,7 +13,7 @@
 namespace rasputin::server {
 namespace {
 
-// After so many old verdicts, the client gets etcd's error for that case, and tries again itself.
+// After this many old verdicts, the client gets etcd's error for that case, and tries again itself.
 constexpr int kVisitRepeatsMax = 8;
 
 // These calls pass their verdict to the keyspace, or in the case of Watch ask Reconsider. So they

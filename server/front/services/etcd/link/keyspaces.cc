@@ -91,7 +91,7 @@ EtcdError Keyspaces::DenialOf(CallId id) const {
 }
 
 std::optional<EtcdError> Keyspaces::CheckAdministrator(CallId id, const Collection& collection,
-                                                       ClusterRight right) const {
+                                                       ClusterPermission needed) const {
   if (const EtcdUserVerdict* verdict = etcd_users_.VerdictOf(id)) {
     if (verdict->has_all_permissions()) return std::nullopt;
     if (verdict->refusal.has_value()) return verdict->refusal;
@@ -100,10 +100,11 @@ std::optional<EtcdError> Keyspaces::CheckAdministrator(CallId id, const Collecti
   const Caller* const user = ClusterUserOf(id);
   const KeyspaceInterval& all = KeyspaceInterval::default_instance();
   bool may = calls_->Contains(id);
-  if (right == ClusterRight::kReadAll) may = MayRead(id, collection, all);
-  if (right == ClusterRight::kWriteAll) may = MayWrite(id, collection, all);
-  if (user != nullptr && right == ClusterRight::kOperate) may = user->operates || user->is_admin;
-  if (user != nullptr && right == ClusterRight::kAdmin) may = user->is_admin;
+  if (needed == ClusterPermission::kReadAll) may = MayRead(id, collection, all);
+  if (needed == ClusterPermission::kWriteAll) may = MayWrite(id, collection, all);
+  if (user != nullptr && needed == ClusterPermission::kOperate)
+    may = user->operates || user->is_admin;
+  if (user != nullptr && needed == ClusterPermission::kAdmin) may = user->is_admin;
   if (may) return std::nullopt;
   return EtcdError::kPermissionDenied;
 }

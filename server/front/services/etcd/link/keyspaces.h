@@ -1,5 +1,4 @@
-// What the services of etcd's API share: the way to a keyspace, and the permissions of their
-// callers.
+// What the services of etcd's API share: the way to a keyspace, and their callers' permissions.
 //
 // A user of the cluster is judged by its grants alone, and an etcd user by the keyspace's own
 // users. An anonymous caller at Rasputin's own port may do everything, and the caller of a call
@@ -23,7 +22,7 @@
 namespace rasputin::server {
 
 // What a user of the cluster needs for a call for which etcd demands the role root.
-enum class ClusterRight : uint8_t { kAnyGrant, kReadAll, kWriteAll, kOperate, kAdmin };
+enum class ClusterPermission : uint8_t { kAnyGrant, kReadAll, kWriteAll, kOperate, kAdmin };
 
 class Keyspaces : public KeyspaceLink {
  public:
@@ -47,9 +46,9 @@ class Keyspaces : public KeyspaceLink {
   // Returns the error for a denial that does not end the call.
   EtcdError DenialOf(CallId id) const;
   // Returns the error unless the caller may administer the keyspace. An etcd user needs the role
-  // root while authentication is enabled, and a user of the cluster needs `right`.
+  // root while authentication is enabled, and a user of the cluster the permission `needed`.
   std::optional<EtcdError> CheckAdministrator(CallId id, const Collection& collection,
-                                              ClusterRight right) const;
+                                              ClusterPermission needed) const;
 
   // Every command and lease read of a client must carry this. With it the keyspace refuses, as
   // EtcdError::kOldAuthRevision, what an old state of its users has allowed.

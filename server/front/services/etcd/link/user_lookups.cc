@@ -71,7 +71,7 @@ Task<> UserLookups::Send(Key key, Question question) {
   lookup->ended.NotifyAll();
 }
 
-// Unauthenticated connections can make up any number of names, so only users who exist are
+// Anybody can make up any number of names, so only users who exist are
 // remembered.
 void UserLookups::Remember(const Question& question, std::shared_ptr<const FoundUser> found) {
   const uint64_t stamp = UsersStampOf(found->state);

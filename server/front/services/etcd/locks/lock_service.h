@@ -75,8 +75,8 @@ class LockService : public EtcdService {
   // Judges the caller again if the keyspace's users have changed [E-31].
   Task<TxnReply> Transact(const KeyspaceCall* call, etcdserverpb::TxnRequest request,
                           Duration patience = kEtcdCallDuration);
-  // Fails if the caller loses the right to read the contenders of `name`, or to write `own_key`
-  // unless that is empty.
+  // Fails if the caller loses the permission to read the contenders of `name`, or to write
+  // `own_key` unless that is empty.
   Task<EventWait::Reply> AwaitEvents(const KeyspaceCall* call, std::string name,
                                      std::string own_key,
                                      std::vector<etcdserverpb::WatchCreateRequest> watches);

@@ -101,9 +101,10 @@ Task<SnapshotFiller::Failure> SnapshotFiller::AddUsers() {
   }
   const auto listed = std::make_shared<const ListedUsers>(std::move(reply.message));
   // The users come with the hashes of their passwords.
-  const ClusterRight right = listed->users.empty() ? ClusterRight::kReadAll : ClusterRight::kAdmin;
+  const ClusterPermission needed =
+      listed->users.empty() ? ClusterPermission::kReadAll : ClusterPermission::kAdmin;
   const std::optional<EtcdError> error =
-      keyspaces_->CheckAdministrator(call_->id, call_->collection, right);
+      keyspaces_->CheckAdministrator(call_->id, call_->collection, needed);
   if (error.has_value()) co_return EtcdRefusal(*error);
   const SnapshotDraft::Change add = [listed](SnapshotWriter* writer) {
     for (const std::string& user : listed->users) writer->AddUser(user);

@@ -122,7 +122,8 @@ Task<CallResult> TransferService::DumpLeases(uint64_t keyspace, std::string star
 }
 
 std::optional<CallResult> TransferService::CheckAdmin(const KeyspaceCall& call) const {
-  if (!keyspaces_->CheckAdministrator(call.id, call.collection, ClusterRight::kAdmin).has_value()) {
+  if (!keyspaces_->CheckAdministrator(call.id, call.collection, ClusterPermission::kAdmin)
+           .has_value()) {
     return std::nullopt;
   }
   return RefuseCall(absl::StatusCode::kPermissionDenied, v1::ERROR_REASON_PERMISSION_DENIED,

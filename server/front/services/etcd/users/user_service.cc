@@ -21,8 +21,7 @@ namespace {
 using storage::v1::KeyspaceUsersChange;
 using storage::v1::KeyspaceUsersRead;
 
-// No user has a longer name, so an unauthenticated connection's login need not carry one to the
-// leader.
+// No user has a longer name, so such a login need not go to the leader.
 constexpr size_t kLoginNameBytesMax = 1024;
 
 KeyspaceUsersChange NewUsersChange(KeyspaceUsersChange::Kind kind, const std::string& user,
@@ -139,7 +138,8 @@ Task<CallResult> UserService::AuthStatus(KeyspaceCall call,
 }
 
 std::optional<CallResult> UserService::CheckManager(const KeyspaceCall& call) const {
-  const auto error = keyspaces_->CheckAdministrator(call.id, call.collection, ClusterRight::kAdmin);
+  const auto error =
+      keyspaces_->CheckAdministrator(call.id, call.collection, ClusterPermission::kAdmin);
   if (error.has_value()) return EtcdRefusal(*error);
   const EtcdUserVerdict* const etcd_user = keyspaces_->etcd_users().VerdictOf(call.id);
   if (etcd_user == nullptr || etcd_user->is_root() || options_->security == nullptr ||

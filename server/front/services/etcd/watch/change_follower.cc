@@ -19,7 +19,7 @@ constexpr uint64_t kFollowedBytes = 1 << 20;
 // A larger revision is not kept whole; see large_revision.h.
 constexpr uint64_t kFollowedRevisionBytesMax = 16 << 20;
 constexpr Duration kFollowRetryPause = std::chrono::milliseconds(50);
-// The leader is read for so long after the own replica was found to lag.
+// The leader is read for this long after the own replica was found to lag.
 constexpr Duration kFollowLeaderFor = std::chrono::seconds(8);
 // A message costs far more than an event in it. So after waking many watches, the next read waits
 // for about as long as their messages take, and brings more events for each.

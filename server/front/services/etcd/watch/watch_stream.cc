@@ -23,7 +23,7 @@ constexpr size_t kFragmentEventBytes = (3 << 19) - 128;
 constexpr uint64_t kWatchResponseBytesMax = 2'000'000'000;  // Protobuf takes less than 2 GiB.
 // Further requests for progress share the answer of the last one.
 constexpr size_t kProgressRequestsMax = 16;
-// A request or a response costs as much as examining so many events.
+// A request or a response costs as much as examining this many events.
 constexpr int64_t kWatchMessageSteps = 64;
 // This many watches are examined for notices in one such step.
 constexpr int kNoticedWatchesMax = 16;
