@@ -15,7 +15,6 @@
 #include "api/restores/idempotency_name.h"
 #include "rasputin/storage/v1/storage.pb.h"
 #include "server/front/calls/collection_checks.h"
-#include "server/front/directory/meta_client.h"
 #include "server/front/services/backups/backup_list_calls.h"
 
 namespace rasputin::server {

@@ -10,7 +10,6 @@
 #include "absl/strings/cord.h"
 #include "rasputin/storage/v1/storage.pb.h"
 #include "server/front/calls/items.h"
-#include "server/front/directory/meta_client.h"
 
 namespace rasputin::server {
 namespace {

@@ -15,7 +15,6 @@
 #include "server/front/calls/call_status.h"
 #include "server/front/calls/collection_checks.h"
 #include "server/front/changes/change_context.h"
-#include "server/front/directory/meta_client.h"
 
 namespace rasputin::server {
 namespace {

@@ -8,7 +8,6 @@
 
 #include "api/route/full_key.h"
 #include "server/front/calls/items.h"
-#include "server/front/directory/meta_client.h"
 
 namespace rasputin::server {
 

@@ -10,7 +10,6 @@
 #include "absl/strings/cord.h"
 #include "api/route/full_key.h"
 #include "kv/client_leases/lease_keys.h"
-#include "server/front/directory/meta_client.h"
 #include "server/front/tasks/waits.h"
 
 namespace rasputin::server {

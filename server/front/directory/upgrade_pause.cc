@@ -6,8 +6,6 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "server/front/directory/cluster_version.h"
-#include "server/front/directory/meta_client.h"
 #include "server/front/directory/store_poll.h"
 #include "server/front/directory/upgrade_plan.h"
 #include "server/front/tasks/waits.h"

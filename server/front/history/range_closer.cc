@@ -13,7 +13,6 @@
 #include <utility>
 
 #include "api/route/full_key.h"
-#include "server/front/directory/meta_client.h"
 
 namespace rasputin::server {
 

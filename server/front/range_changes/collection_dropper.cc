@@ -17,7 +17,6 @@
 #include "api/route/full_key.h"
 #include "rasputin/kv/v1/kv.pb.h"
 #include "rasputin/storage/v1/keyspace.pb.h"
-#include "server/front/directory/meta_client.h"
 #include "server/front/range_changes/range_command.h"
 #include "server/front/tasks/waits.h"
 

@@ -13,7 +13,6 @@
 
 #include "kv/types/table.h"
 #include "range/types/descriptor.h"
-#include "server/front/directory/meta_client.h"
 #include "server/front/range_changes/range_command.h"
 #include "server/front/tasks/waits.h"
 

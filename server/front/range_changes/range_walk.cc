@@ -9,7 +9,6 @@
 #include <utility>
 
 #include "api/route/full_key.h"
-#include "server/front/directory/meta_client.h"
 
 namespace rasputin::server {
 namespace {

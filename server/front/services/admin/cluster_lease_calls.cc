@@ -11,7 +11,6 @@
 #include "absl/strings/str_cat.h"
 #include "server/front/calls/admin_message.h"
 #include "server/front/calls/call_status.h"
-#include "server/front/directory/meta_client.h"
 #include "server/front/tasks/waits.h"
 
 namespace rasputin::server {

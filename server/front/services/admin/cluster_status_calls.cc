@@ -12,7 +12,6 @@
 
 #include "server/front/calls/admin_message.h"
 #include "server/front/calls/call_status.h"
-#include "server/front/directory/cluster_version.h"
 #include "server/front/directory/meta_client.h"
 #include "server/front/tasks/waits.h"
 

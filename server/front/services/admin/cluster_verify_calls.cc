@@ -8,7 +8,6 @@
 #include "rasputin/storage/v1/repair.pb.h"
 #include "server/front/calls/admin_message.h"
 #include "server/front/calls/call_status.h"
-#include "server/front/directory/meta_client.h"
 
 namespace rasputin::server {
 

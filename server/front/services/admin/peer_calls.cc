@@ -13,7 +13,6 @@
 #include "range/types/formats.h"
 #include "server/front/calls/admin_message.h"
 #include "server/front/calls/call_status.h"
-#include "server/front/directory/cluster_version.h"
 #include "server/front/directory/meta_client.h"
 
 namespace rasputin::server {

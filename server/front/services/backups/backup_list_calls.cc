@@ -14,7 +14,6 @@
 #include "google/protobuf/repeated_field.h"
 #include "server/front/calls/admin_message.h"
 #include "server/front/calls/call_status.h"
-#include "server/front/directory/meta_client.h"
 
 namespace rasputin::server {
 namespace {

@@ -16,7 +16,6 @@
 #include "range/types/formats.h"
 #include "server/front/calls/call_status.h"
 #include "server/front/calls/collection_checks.h"
-#include "server/front/directory/cluster_version.h"
 #include "server/front/directory/meta_client.h"
 #include "server/front/services/keys/kv_batch.h"
 #include "server/front/services/keys/kv_scan.h"

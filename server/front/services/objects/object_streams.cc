@@ -22,7 +22,6 @@
 #include "range/types/formats.h"
 #include "rasputin/v1/error.pb.h"
 #include "server/front/calls/call_status.h"
-#include "server/front/directory/cluster_version.h"
 #include "server/front/tasks/waits.h"
 
 namespace rasputin::server {
