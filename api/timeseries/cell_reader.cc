@@ -8,7 +8,6 @@
 #include <cstdint>
 #include <cstring>
 #include <limits>
-#include <utility>
 
 #include "absl/strings/string_view.h"
 #include "api/timeseries/bucket_counts.h"

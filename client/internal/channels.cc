@@ -17,7 +17,6 @@
 #include "client/internal/fork_guard.h"
 #include "client/internal/quiet_thread.h"
 #include "client/internal/tls/grpc_channel.h"
-#include "client/internal/tls/grpc_credentials.h"
 
 namespace rasputin::client {
 namespace {

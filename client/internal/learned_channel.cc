@@ -7,13 +7,10 @@
 #include <grpcpp/client_context.h>
 #include <grpcpp/completion_queue.h>
 
-#include <utility>
-
 #include "client/internal/address_book.h"
 #include "client/internal/attempt_judge.h"
 #include "client/internal/channels.h"
 #include "client/internal/cluster_header.h"
-#include "client/internal/tls/grpc_credentials.h"
 #include "rasputin/admin/v1/admin.grpc.pb.h"
 #include "rasputin/v1/error.pb.h"
 

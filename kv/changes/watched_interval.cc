@@ -3,7 +3,6 @@
 #include "kv/changes/watched_interval.h"
 
 #include <algorithm>
-#include <string>
 #include <utility>
 
 #include "absl/status/statusor.h"

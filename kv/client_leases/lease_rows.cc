@@ -3,7 +3,6 @@
 #include "kv/client_leases/lease_rows.h"
 
 #include <algorithm>
-#include <memory>
 #include <utility>
 
 #include "kv/client_leases/lease_keys.h"

@@ -4,7 +4,6 @@
 
 #include <cstdint>
 
-#include "api/wire/field_head.h"
 #include "api/wire/flat_fields.h"
 #include "kv/format/wire.h"
 

@@ -10,7 +10,6 @@
 
 #include "api/timeseries/cell_reader.h"
 #include "api/timeseries/packed_samples.h"
-#include "kv/history/row_reader.h"
 #include "kv/timeseries/cell_chains.h"
 #include "kv/timeseries/point_chain.h"
 #include "kv/timeseries/point_placer.h"

@@ -5,10 +5,8 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
-#include <map>
 #include <optional>
 #include <utility>
-#include <vector>
 
 #include "kv/timeseries/cell_chains.h"
 #include "kv/timeseries/running_total.h"

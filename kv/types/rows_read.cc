@@ -8,7 +8,6 @@
 #include <utility>
 #include <vector>
 
-#include "absl/strings/string_view.h"
 #include "kv/format/key.h"
 #include "kv/format/wire.h"
 #include "kv/history/row_writer.h"

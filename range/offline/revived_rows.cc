@@ -2,8 +2,6 @@
 
 #include "range/offline/revived_rows.h"
 
-#include <string>
-
 #include "api/restores/revision_rule.h"
 #include "glog/logging.h"
 #include "kv/engine/indexed_batch.h"

@@ -12,7 +12,6 @@
 #include "kv/engine/blob_values.h"
 #include "kv/format/command.h"
 #include "kv/types/table.h"
-#include "range/replica/refusals.h"
 
 namespace rasputin::range {
 namespace {

@@ -2,7 +2,6 @@
 
 #include "range/replica/integrity_book.h"
 
-#include <optional>
 #include <utility>
 
 #include "kv/format/key.h"

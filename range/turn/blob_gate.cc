@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "kv/format/command.h"
 #include "range/replica/replica.h"
 
 namespace rasputin::range {

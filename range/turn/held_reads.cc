@@ -11,7 +11,6 @@
 #include <utility>
 
 #include "range/changes/change_source.h"
-#include "range/replica/refusals.h"
 
 namespace rasputin::range {
 namespace {

@@ -10,7 +10,6 @@
 #include <string>
 #include <utility>
 
-#include "client/c/include/rasputin.h"
 #include "client/c/src/call.h"
 #include "client/c/src/views.h"
 #include "client/recipes/cache.h"

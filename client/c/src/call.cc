@@ -2,8 +2,6 @@
 
 #include "client/c/src/call.h"
 
-#include <chrono>
-
 namespace rasputin::client::c {
 
 Call::Call(const rasputin_client* client, const rasputin_call_options* options) {

@@ -14,7 +14,6 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
-#include "client/c/include/rasputin.h"
 #include "client/c/src/call.h"
 #include "client/endpoint_text.h"
 #include "google/protobuf/stubs/common.h"

@@ -5,7 +5,6 @@
 #include <string>
 #include <utility>
 
-#include "client/c/include/rasputin.h"
 #include "client/c/src/call.h"
 #include "client/c/src/views.h"
 

@@ -10,7 +10,6 @@
 #include <variant>
 #include <vector>
 
-#include "client/c/include/rasputin.h"
 #include "client/c/src/call.h"
 #include "client/c/src/cursor.h"
 #include "client/c/src/key_messages.h"

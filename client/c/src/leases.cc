@@ -7,7 +7,6 @@
 #include <utility>
 #include <vector>
 
-#include "client/c/include/rasputin.h"
 #include "client/c/src/call.h"
 #include "client/c/src/cursor.h"
 #include "client/c/src/views.h"

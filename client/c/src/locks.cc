@@ -5,11 +5,9 @@
 #include <chrono>
 #include <memory>
 #include <optional>
-#include <string>
 #include <utility>
 #include <vector>
 
-#include "client/c/include/rasputin.h"
 #include "client/c/src/call.h"
 #include "client/c/src/cursor.h"
 #include "client/c/src/views.h"

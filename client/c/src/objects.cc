@@ -9,7 +9,6 @@
 #include <vector>
 
 #include "absl/strings/string_view.h"
-#include "client/c/include/rasputin.h"
 #include "client/c/src/call.h"
 #include "client/c/src/cursor.h"
 #include "client/c/src/views.h"

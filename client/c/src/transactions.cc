@@ -9,7 +9,6 @@
 #include <tuple>
 #include <utility>
 
-#include "client/c/include/rasputin.h"
 #include "client/c/src/call.h"
 #include "client/c/src/key_messages.h"
 #include "client/c/src/log_positions.h"

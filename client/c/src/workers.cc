@@ -9,7 +9,6 @@
 #include <utility>
 #include <vector>
 
-#include "client/c/include/rasputin.h"
 #include "client/c/src/call.h"
 #include "client/c/src/cursor.h"
 #include "client/c/src/log_records.h"

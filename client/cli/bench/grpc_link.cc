@@ -19,7 +19,6 @@
 #include "absl/strings/str_cat.h"
 #include "client/cli/bench/tcp_socket.h"
 #include "client/internal/tls/grpc_channel.h"
-#include "client/internal/tls/grpc_credentials.h"
 
 namespace rasputin::client {
 namespace {

@@ -11,7 +11,6 @@
 #include "api/identity/hosts.h"
 #include "api/identity/pem.h"
 #include "api/route/host_port.h"
-#include "client/internal/tls/grpc_credentials.h"
 
 namespace rasputin::client {
 namespace {

@@ -11,7 +11,6 @@
 #include <optional>
 #include <utility>
 
-#include "absl/status/statusor.h"
 #include "kv/engine/engine.h"
 #include "kv/engine/no_wait.h"
 #include "kv/engine/value_watch.h"

@@ -6,7 +6,6 @@
 #include <future>
 #include <memory>
 #include <set>
-#include <string>
 #include <utility>
 
 #include "api/route/router.h"

@@ -5,9 +5,8 @@
 // messages have been taken, so a sender is slowed down without holding up other streams. At the
 // port of a keyspace, an *etcd port*, windows are small and open only by OpenWindow.
 //
-// Streams send in laps, in which each has one turn. The incremental priorities of nghttp2 would put
-// every new stream before one that has sent a frame, so a long call would starve behind many short
-// ones.
+// Streams send in laps, once in each. With nghttp2's incremental priorities, every new stream would
+// go before one that has sent a frame, so a long call would starve behind many short ones.
 //
 // The class belongs to the socket side of its queue. The methods that nghttp2 triggers must not
 // close the connection.

@@ -10,7 +10,6 @@
 #include "absl/strings/str_cat.h"
 #include "api/text/reason.h"
 #include "server/node/bootstrap/random_id.h"
-#include "server/node/storage/owner_markers.h"
 #include "server/node/storage/quarantine.h"
 #include "server/node/storage/storage_dir.h"
 

@@ -9,7 +9,6 @@
 #include <string>
 #include <system_error>
 
-#include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
 #include "api/base/files/durable_file.h"
 #include "api/identity/cluster_secret.h"

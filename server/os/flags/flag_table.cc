@@ -15,7 +15,6 @@
 #include "absl/strings/str_split.h"
 #include "absl/time/civil_time.h"
 #include "api/route/host_port.h"
-#include "server/os/flags/memory_share.h"
 #include "server/os/flags/text.h"
 #include "server/os/flags/values.h"
 

@@ -7,7 +7,6 @@
 #include <functional>
 #include <set>
 #include <string>
-#include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "api/text/reason.h"

@@ -2,7 +2,6 @@
 
 #include "server/telemetry/metrics/keyspace_meter.h"
 
-#include <algorithm>
 #include <utility>
 
 #include "absl/strings/str_cat.h"

@@ -9,7 +9,6 @@
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
-#include "client/cli/context/exit_code.h"
 
 namespace rasputin::client {
 namespace {

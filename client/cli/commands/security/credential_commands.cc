@@ -26,7 +26,6 @@
 #include "client/cli/commands/security/grant_text.h"
 #include "client/cli/commands/security/permissions_change.h"
 #include "client/cli/context/admin_permission.h"
-#include "client/cli/context/exit_code.h"
 #include "client/cli/output/output.h"
 #include "client/cli/syntax/command_line.h"
 #include "rasputin/auth/v1/auth.pb.h"

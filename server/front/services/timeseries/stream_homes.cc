@@ -2,7 +2,6 @@
 
 #include "server/front/services/timeseries/stream_homes.h"
 
-#include <algorithm>
 #include <chrono>
 
 namespace rasputin::server {

@@ -9,7 +9,6 @@
 #include "absl/strings/cord.h"
 #include "api/text/reason.h"
 #include "rasputin/admin/v1/admin.pb.h"
-#include "server/front/ports/replica_report.h"
 #include "server/front/routing/node_stores.h"
 
 namespace rasputin::server {

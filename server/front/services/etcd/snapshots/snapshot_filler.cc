@@ -2,7 +2,6 @@
 
 #include "server/front/services/etcd/snapshots/snapshot_filler.h"
 
-#include <chrono>
 #include <optional>
 #include <string>
 #include <utility>
