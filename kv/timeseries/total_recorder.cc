@@ -17,6 +17,9 @@ namespace {
 using storage::v1::RecordedCell;
 using storage::v1::RunningTotal;
 
+// The search for another writer looks at this many streams of a series.
+constexpr size_t kWritersMax = 32;
+
 // Only commands without `by_identity` store a sender identity, or supersede a total.
 bool IsOfOlderCommand(const RunningTotal& total) {
   return total.lineage() != 0 || total.is_superseded();
@@ -70,9 +73,17 @@ bool TotalRecorder::WasParted(const RecordedCell& cell) {
   if (cell.former_stream() == 0 || !rows_->exists() ||
       rows_->FindLastPoint(cell.stream()) != nullptr)
     return false;
-  const StreamLastPoint* const shared = rows_->FindLastPoint(ChainOfSender(cell.lineage()));
+  const StreamLastPoint* const former = rows_->FindLastPoint(cell.former_stream());
   RunningTotal total;
-  return shared != nullptr && DecodeTotal(shared->total, &total) && total.is_superseded();
+  if (former == nullptr || !DecodeTotal(former->total, &total) || total.is_superseded())
+    return false;
+  if (!IsOfOlderCommand(total)) return true;
+  const auto is_other_writer = [&](const StreamLastPoint& other) {
+    return other.stream != cell.former_stream() && other.stream != ChainOfSender(cell.lineage()) &&
+           DecodeTotal(other.total, &total) && total.lineage() == cell.lineage() &&
+           !total.is_superseded();
+  };
+  return rows_->SearchLastPoints(is_other_writer, kWritersMax).has_value();
 }
 
 TotalRecorder::Neighbours TotalRecorder::Locate(const RecordedCell& cell, uint64_t time_ns) {

@@ -518,13 +518,15 @@ TEST_P(DeclaredTest, ANewStreamOfASharedChainsLineageBeginsWithABaseline) {
   });
 }
 
-TEST_P(DeclaredTest, TheStreamsOfADissolvedChainGoOnFromTheirOwnLastPoints) {
-  ForEachUpgrade(Release::k050, [this](auto upgrade) {
-    Send({{1, 10, 1}, {2, 9000, 2}, {3, 11, 1}});
-    upgrade();
-    EXPECT_EQ(Send({{4, 12, 1}, {5, 9005, 2}}), "..");
-    EXPECT_EQ(Sum(), 9017);
-  });
+TEST_P(DeclaredTest, WritersThatWereCountedApartGoOnFromTheirOwnLastPoints) {
+  for (const Release from : {Release::k040, Release::k050}) {
+    ForEachUpgrade(from, [this](auto upgrade) {
+      Send({{1, 9000, 2}, {2, 10, 1}, {3, 9001, 2}, {4, 11, 1}});
+      upgrade();
+      EXPECT_EQ(Send({{5, 12, 1}, {6, 9005, 2}, {7, 13, 1}, {8, 9007, 2}}), "....");
+      EXPECT_EQ(Sum(), 9020);
+    });
+  }
 }
 
 TEST_P(DeclaredTest, AFallBelowTheLastPointOfAnEarlierReleaseBecomesABaselineToo) {
