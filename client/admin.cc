@@ -41,25 +41,6 @@ bool IsRepeatable(const Request& request) {
   return true;
 }
 
-template <typename Request>
-bool HasHistoryOptions(const Request& request) {
-  if constexpr (std::is_same_v<Request, admin::v1::CreateCollectionRequest> ||
-                std::is_same_v<Request, admin::v1::UpdateCollectionRequest>) {
-    return request.options().history_retention_ms() != 0 || request.options().real_time_order();
-  }
-  return false;
-}
-
-// Version 0.1.0 saves options that it does not know, and ignores them. Later versions refuse them.
-bool IgnoresUnknownOptions(const std::shared_ptr<grpc::Channel>& channel,
-                           std::chrono::system_clock::time_point deadline) {
-  grpc::ClientContext context;
-  context.set_deadline(deadline);
-  admin::v1::GetStatusResponse status;
-  return ClusterService::NewStub(channel)->GetStatus(&context, {}, &status).ok() &&
-         status.initialized() && !status.has_upgrade();
-}
-
 // Lists the options that are asked for, but stored with another value. The messages of librasputin
 // are lite ones, which have no reflection.
 void ListUnmetOptions(const type::v1::CollectionOptions& asked,
@@ -179,24 +160,13 @@ class Admin::Impl {
     options.seed = seed_.fetch_add(1);
     options.cancellation = cancellation_;
     Response response;
-    // Version 0.1.0 has no TLS.
-    const bool checks_age = HasHistoryOptions(request) && !options_.uses_tls();
-    bool too_old = false;
     AttemptHooks hooks;
     hooks.address = [] { return std::string(); };
     hooks.call = [&](const std::shared_ptr<grpc::Channel>& channel, grpc::ClientContext* context) {
-      too_old = checks_age && IgnoresUnknownOptions(channel, context->deadline());
-      if (too_old) return grpc::Status(grpc::StatusCode::UNIMPLEMENTED, "");
       response.Clear();
       return (Service::NewStub(channel).get()->*method)(context, request, &response);
     };
     const absl::Status status = RunAttempts(options, endpoints_.get(), hooks);
-    if (too_old && absl::IsUnimplemented(status)) {
-      return api::Because(
-          api::Reason::kNodeTooOld,
-          UnmetConditionError(absl::StrCat("the node is too old for history and real-time order; ",
-                                           kUpgradeAdvice)));
-    }
     if (!status.ok()) return status;
     return response;
   }

@@ -335,11 +335,9 @@ TEST_F(Scripted, AStaleGetStaysAtTheEndpointIfTheReplicasSpanZones) {
 }
 
 TEST_F(Scripted, AnOldServerIsNamedAsTheCause) {
-  node_.On("GetStatus", {Say("initialized: true")});
-  const auto create = Parse<admin::v1::CreateCollectionRequest>("options {real_time_order: true}");
   for (const absl::Status& status :
        {client_.Commit({}).status(), client_.Subscribe({}, GoOn), client_.Watch({}).status(),
-        client_.GrantLease(kLong).status(), Admin(options_).CreateCollection(create).status()}) {
+        client_.GrantLease(kLong).status()}) {
     EXPECT_THAT(status.ToString(), HasSubstr("needs at least version 0.6.0"));
     EXPECT_FALSE(OutcomeIsUnknown(status));
   }
