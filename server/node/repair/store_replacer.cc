@@ -8,7 +8,6 @@
 
 namespace rasputin::server {
 
-using type::v1::RangeDescriptor;
 using type::v1::ReplicaDescriptor;
 
 StoreReplacer::StoreReplacer(uint64_t own_store, std::vector<uint64_t> old_stores, Call call)
