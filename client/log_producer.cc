@@ -15,7 +15,8 @@
 namespace rasputin::client {
 namespace {
 
-constexpr uint32_t kLaneOfNode = ~uint32_t{0};
+// A node makes one append for each partition of a request, so a full one should have only a few.
+constexpr uint32_t kPartitionsPerLane = 16;
 // These are the limits of log.v1.ProduceRequest.
 constexpr int kBatchRecordsMax = 1024;
 constexpr size_t kBatchContentBytesMax = 1 << 20;
@@ -95,9 +96,11 @@ absl::Status LogProducer::Send(log::v1::Record record, std::optional<uint32_t> p
     return failure_;
   }
   ++unconfirmed_;
-  uint32_t lane = partition.value_or(kLaneOfNode);
+  uint32_t lane = partition.value_or(partition_count_);
   if (!partition.has_value() && !record.key().empty()) {
     const uint32_t of_key = PartitionOfKey(record.key(), partition_count_);
+    // Records that are spread may reach any partition, and so must share a lane with all others.
+    if (!spreads) lane += of_key / kPartitionsPerLane;
     if (lanes_.count(of_key) != 0) lane = of_key;
   }
   Batch*& batch = lanes_[lane];
@@ -105,6 +108,7 @@ absl::Status LogProducer::Send(log::v1::Record record, std::optional<uint32_t> p
       batch->content_bytes + bytes > kBatchContentBytesMax) {
     batch = &batches_.emplace_back();
     batch->lane = lane;
+    batch->number = ++made_batches_;
     has_work_.notify_one();
   }
   *batch->request.add_records() = std::move(record);
@@ -113,13 +117,30 @@ absl::Status LogProducer::Send(log::v1::Record record, std::optional<uint32_t> p
   return absl::OkStatus();
 }
 
+LogProducer::Batch& LogProducer::CloseFirstBatch() {
+  for (;; batches_.pop_front()) {
+    Batch& first = batches_.front();
+    if (lanes_[first.lane] == &first) lanes_[first.lane] = nullptr;
+    if (batches_.size() == 1) return first;
+    Batch& next = batches_[1];
+    if (first.lane < partition_count_ || next.lane < partition_count_ ||
+        first.request.records_size() + next.request.records_size() > kBatchRecordsMax ||
+        first.content_bytes + next.content_bytes > kBatchContentBytesMax) {
+      return first;
+    }
+    for (log::v1::Record& record : *next.request.mutable_records())
+      *first.request.add_records() = std::move(record);
+    next.request.Swap(&first.request);
+    next.content_bytes += first.content_bytes;
+  }
+}
+
 void LogProducer::SendBatches() {
   std::unique_lock<std::mutex> lock(mutex_);
   while (failure_.ok()) {
     has_work_.wait(lock, [this] { return closing_ || !batches_.empty(); });
     if (closing_) return;
-    Batch& batch = batches_.front();
-    if (lanes_[batch.lane] == &batch) lanes_[batch.lane] = nullptr;
+    Batch& batch = CloseFirstBatch();
     lock.unlock();
     const absl::Status status = SendBatch(&batch);
     lock.lock();
@@ -128,7 +149,7 @@ void LogProducer::SendBatches() {
       memory_bytes_ -= records * kRecordMemoryBytes + batch.content_bytes;
       appended_ += records;
       unconfirmed_ -= records;
-      ++answered_batches_;
+      answered_batches_ = batch.number;
       batches_.pop_front();
     }
     failure_ = status;
@@ -144,7 +165,7 @@ absl::Status LogProducer::SendBatch(Batch* batch) {
     message->set_durability(options_.durability);
     return log_.Deliver(message);
   };
-  if (batch->lane == kLaneOfNode) return deliver(&batch->request);
+  if (batch->lane >= partition_count_) return deliver(&batch->request);
   log::v1::AppendRequest append;
   append.set_partition(batch->lane);
   append.mutable_records()->Swap(batch->request.mutable_records());
@@ -164,7 +185,7 @@ absl::Status LogProducer::Flush() {
 bool LogProducer::Await(std::chrono::steady_clock::time_point until) {
   if (guard_->IsInherited()) return true;
   std::unique_lock<std::mutex> lock(mutex_);
-  const uint64_t wanted = answered_batches_ + batches_.size();
+  const uint64_t wanted = made_batches_;
   return answered_.wait_until(lock, until,
                               [&] { return !failure_.ok() || answered_batches_ >= wanted; });
 }

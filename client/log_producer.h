@@ -82,10 +82,13 @@ class LogProducer {
   struct Batch {
     log::v1::ProduceRequest request;
     uint32_t lane = 0;
+    uint64_t number = 0;
     size_t content_bytes = 0;
   };
 
   LogProducer(Log* log, LogProducerOptions options, uint32_t partition_count);
+  // Joins the first batches as far as they fit into one request, which takes no further record.
+  Batch& CloseFirstBatch();
   void SendBatches();
   absl::Status SendBatch(Batch* batch);
 
@@ -97,10 +100,11 @@ class LogProducer {
   std::condition_variable has_work_;
   std::condition_variable answered_;
   std::deque<Batch> batches_;  // The first one is under way, or has failed.
-  // A lane is a partition that was named, or stands for all others, which the node chooses by key.
-  // Each has the batch that takes its next record, or null. A named partition keeps its lane, since
-  // its later records could otherwise join an earlier batch.
+  // A lane is a partition that was named. From `partition_count_` on, it stands for several others,
+  // which the node chooses by key. Each has the batch that takes its next record, or null. A named
+  // partition keeps its lane, since its later records could otherwise join an earlier batch.
   std::map<uint32_t, Batch*> lanes_;
+  uint64_t made_batches_ = 0;
   uint64_t answered_batches_ = 0;
   uint64_t appended_ = 0;
   size_t memory_bytes_ = 0;

@@ -17,6 +17,7 @@
 #include <optional>
 #include <string>
 #include <thread>
+#include <utility>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
@@ -549,6 +550,40 @@ TEST_F(Scripted, AProducerLeavesPartitionsToTheNodeUntilTheyAreNamed) {
     for (const auto& record : request.records()) divided += record.value();
   }
   EXPECT_EQ(divided, "1312345");
+}
+
+TEST_F(Scripted, AProducerFillsRequestsWithFewPartitionsAndJoinsSmallOnes) {
+  constexpr uint32_t kPartitions = 64;
+  node_.On("GetCollection", {Say("collection {options {partitions: 64}}")});
+  const Reply slow = {{""}, {}, milliseconds(200)};  // All records gather meanwhile.
+  node_.On("Produce", {slow});
+  Log log(options_);
+  const auto producer = LogProducer::Open(&log, {"c", "s"}).value();
+  for (int i = 0; i < 1900; ++i) {
+    log::v1::Record record;
+    record.set_key(std::to_string(i));
+    ASSERT_EQ(producer->Send(record), absl::OkStatus());
+  }
+  ASSERT_EQ(producer->Flush(), absl::OkStatus());
+  EXPECT_EQ(producer->appended(), 1900u);
+  std::array<int, kPartitions> last;
+  last.fill(-1);
+  int records = 0;
+  for (const std::string& text : node_.Requests("Produce")) {
+    const auto request = Parse<log::v1::ProduceRequest>(text);
+    int turns = 0;  // This counts how often the records pass to another group of 16 partitions.
+    uint32_t group = kPartitions;
+    for (const auto& record : request.records()) {
+      const uint32_t partition = PartitionOfKey(record.key(), kPartitions);
+      const int number = std::stoi(record.key());
+      EXPECT_LT(std::exchange(last[partition], number), number);
+      if (std::exchange(group, partition / 16) != partition / 16) ++turns;
+    }
+    EXPECT_LE(turns, 4);
+    records += request.records_size();
+  }
+  EXPECT_EQ(records, 1900);
+  EXPECT_LE(node_.Requests("Produce").size(), 4u);
 }
 
 TEST_F(Scripted, AMemberKeepsItsMarksUntilANodeHasThemAndDropsThemWithItsLease) {
