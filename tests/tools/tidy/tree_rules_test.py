@@ -30,7 +30,7 @@ class FoldersTest(unittest.TestCase):
                              ("server/node/repair/x.h", "server/node/x.h"),
                              ("server/front/calls/x.h", "server/front/services/logs/x.h"),
                              ("client/internal/x.h", "client/client.h"),
-                             ("client/x.h", "api/console/x.h"),
+                             ("client/x.h", "client/cli/output/x.h"),
                              ("kv/types/x.h", "kv/new/x.h"),
                              ("range/x.h", "kv/engine/testing/x.h")):
             self.assertEqual(self.rules(path, f'#include "{header}"'), ["folder"], path)
