@@ -232,9 +232,7 @@ class LayersTest(unittest.TestCase):
             if "kv_users" in finding.message]
         self.assertEqual(messages(""), [])
         self.assertEqual(messages('        "//client/...",\n'),
-                         ["package group 'kv_users' and the table disagree about '%s'" % layer
-                          for layer in ("api/route", "api/identity", "api/console",
-                                        "client")])
+                         ["package group 'kv_users' and the table disagree about 'client'"])
 
     def test_every_layer_but_api_has_a_package_group_of_its_users(self):
         # consensus/lease and consensus/wire share the groups of their neighbours.
