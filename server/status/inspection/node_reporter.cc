@@ -17,6 +17,7 @@
 #include "range/types/census.h"
 #include "range/types/descriptor.h"
 #include "server/front/directory/directory_follower.h"
+#include "server/front/directory/settings_follower.h"
 #include "server/front/heat/heat_map.h"
 #include "server/front/heat/heat_recorder.h"
 #include "server/front/ports/wait_tally.h"
