@@ -21,7 +21,7 @@ import pinned
 
 _FIRST_RELEASE = "fef9d64"
 # The linters found nothing in this commit. After --all has passed, name that later commit here.
-_CLEAN_COMMIT = "26757bcb"
+_CLEAN_COMMIT = "c2663727"
 _CPP = (".h", ".hpp", ".cc")
 # After a change of one of these, a clean file may have findings.
 _CPP_RULES = {".clang-tidy", "third_party/linters.txt", "tests/tools/lint/clang_tidy.py"}
