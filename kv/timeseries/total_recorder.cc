@@ -78,10 +78,11 @@ bool TotalRecorder::WasParted(const RecordedCell& cell) {
   if (former == nullptr || !DecodeTotal(former->total, &total) || total.is_superseded())
     return false;
   if (!IsOfOlderCommand(total)) return true;
+  // A writer that has gone on already has lost its sender identity.
   const auto is_other_writer = [&](const StreamLastPoint& other) {
     return other.stream != cell.former_stream() && other.stream != ChainOfSender(cell.lineage()) &&
-           DecodeTotal(other.total, &total) && total.lineage() == cell.lineage() &&
-           !total.is_superseded();
+           DecodeTotal(other.total, &total) && !total.is_superseded() &&
+           (total.lineage() == cell.lineage() || total.lineage() == 0);
   };
   return rows_->SearchLastPoints(is_other_writer, kWritersMax).has_value();
 }
