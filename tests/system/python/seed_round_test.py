@@ -24,7 +24,9 @@ class SeedRoundTest(unittest.TestCase):
     def setUpClass(cls):
         folder = cls.enterClassContext(
             tempfile.TemporaryDirectory(dir=os.environ.get("TEST_TMPDIR")))
-        cls.cluster = cls.enterClassContext(nodes.Nodes(folder, count=NODES))
+        # Placement would move the leader between two rounds.
+        cls.cluster = cls.enterClassContext(
+            nodes.Nodes(folder, count=NODES, flags=["--placement=false"]))
         cls.cluster.start_cluster()
 
     def seed_round(self, endpoint, *flags):
