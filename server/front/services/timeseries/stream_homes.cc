@@ -29,9 +29,12 @@ void StreamHomes::Lead(Instant now, uint64_t target, CellPortion* portion) {
       cell.set_may_be_counted(true);
       point.proof = StartedPoint::Proof::kNone;
     }
-    if (stream.home.empty() || cell.time_ms() < stream.home_from_ms) continue;
-    if (point.labels != stream.labels) cell.set_series(stream.home);
-    if (stream.restarts && cell.time_ms() == stream.home_from_ms) cell.set_is_gauge(true);
+    if (stream.home.empty()) continue;
+    const bool is_away = point.labels != stream.labels;
+    if (is_away && cell.time_ms() < stream.home_from_ms) continue;
+    if (is_away) cell.set_series(stream.home);
+    // A late point would count from the home's last one before the stream left.
+    if (stream.restarts && cell.time_ms() <= stream.home_from_ms) cell.set_is_gauge(true);
   }
 }
 
