@@ -291,10 +291,12 @@ class CumulativeTest(collections.ClusterCase):
     def test_a_late_export_at_a_return_to_a_gateway_repeats_nothing(self):
         self.create()
         start = int(time.time()) - 2 * HOUR
-        for minute in *range(1, 9), 10, 9:
+        for minute in *range(1, 9), 10:
             host = {**INSTANCE, "host.name": "b" if 1 < minute < 9 else "a"}
             self.send(self.counter(start, [start + 60 * minute], host))
-        self.assertEqual(self.counted(), 60 * 7)  # Minutes 2, 9 and 10 are baselines.
+        late = self.offer(self.counter(start, [start + 60 * 9], host))
+        self.assertEqual(late.code, "INVALID_ARGUMENT")
+        self.assertEqual(self.counted(), 60 * 7)  # Minutes 2 and 10 are baselines.
 
     def test_doctor_names_the_attribute_of_gateways_that_send_to_different_nodes(self):
         self.cluster.restart(range(3))  # The sample of senders then has room.
