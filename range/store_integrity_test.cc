@@ -12,8 +12,10 @@
 
 #include "absl/strings/str_cat.h"
 #include "kv/format/key.h"
+#include "kv/format/range_row_kind.h"
 #include "range/offline/offline_store.h"
 #include "range/store.h"
+#include "range/testing/merge_steps.h"
 #include "range/testing/test_cluster.h"
 #include "range/types/descriptor.h"
 #include "rasputin/kv/v1/kv.pb.h"
@@ -38,12 +40,13 @@ class IntegrityTest : public testing::Test, public Evidence {
     Advice advice = Advice::kHalt;
   };
 
-  void Start(int members = 3, int interval_seconds = 0) {
+  void Start(int members = 3, int interval_seconds = 0, uint64_t bytes_per_second = 2 << 20) {
     TestClusterOptions options;
     options.members = members;
     options.stores = 3;
     options.store.compare_interval = std::chrono::seconds(interval_seconds);
     options.store.compare_slice_bytes = 400;
+    options.store.compare_bytes_per_second = bytes_per_second;
     options.add_ports = [this](int id, Ports* ports) {
       ports->evidence = this;
       ports->crashes = &journals_[id];
@@ -85,6 +88,9 @@ class IntegrityTest : public testing::Test, public Evidence {
     return verdict.outcome();
   }
   Census CensusAt(int store) { return cluster_->store(store).TakeCensus(cluster_->Now()); }
+  bool HasVerdict() {
+    return cluster_->engine(1).Get(kv::RangeRowKey(2, kv::kComparisonRow))->has_value();
+  }
   int Follower() { return cluster_->Leader(2) % 3 + 1; }
   void Reboot(int store) {
     cluster_->Crash(store);
@@ -199,6 +205,41 @@ TEST_F(IntegrityTest, TheBackgroundComparesAndHeals) {
   EXPECT_GT(census.compared_ranges, 0u);
   EXPECT_EQ(census.uncompared_ranges, 0u);
   EXPECT_LT(census.comparison_age_ms, 3000u);
+}
+
+// A slice takes half a second in these two tests, and there are at least five.
+TEST_F(IntegrityTest, AComparisonEndsAlthoughTheLeaderChangesEachSecond) {
+  Start(3, 2, /*bytes_per_second=*/800);
+  for (int round = 0; round < 60 && !HasVerdict(); ++round) {
+    ASSERT_TRUE(MergeSteps(cluster_.get()).Lead(2, Follower()));
+    cluster_->RunFor(1000);
+  }
+  EXPECT_TRUE(HasVerdict());
+}
+
+TEST_F(IntegrityTest, AComparisonEndsAlthoughTheGenerationChangesEachSecond) {
+  Start(2, 2, /*bytes_per_second=*/800);
+  for (int round = 0; round < 60 && !HasVerdict(); ++round) {
+    ASSERT_TRUE(round % 2 == 0 ? cluster_->AddLearner(2, 3) : cluster_->RemoveLearner(2, 3));
+    cluster_->RunFor(1000);
+  }
+  EXPECT_TRUE(HasVerdict());
+}
+
+TEST_F(IntegrityTest, AComparisonThatResumesSkipsNoDifference) {
+  for (int delay_ms = 4; delay_ms < 40; delay_ms += 4) {
+    Start();
+    const int leader = cluster_->Leader(2);
+    const StoreId next(static_cast<uint64_t>(Follower()));
+    Falsify(Follower() % 3 + 1, "g");
+    const consensus::Instant at = cluster_->Now().boot + std::chrono::milliseconds(delay_ms);
+    cluster_->before_turn = [&](int id) {
+      if (id != leader || cluster_->Now().boot < at || cluster_->Leader(2) != leader) return;
+      cluster_->store(id).TransferLease(cluster_->Now(), RangeId(2), next).IgnoreError();
+    };
+    EXPECT_EQ(Compare(), type::v1::COMPARISON_OUTCOME_OUTVOTED) << delay_ms;
+    cluster_->before_turn = nullptr;
+  }
 }
 
 TEST_F(IntegrityTest, ACommandThatFailsOnAMalformedRowCostsTheReplicaAndNotTheStore) {

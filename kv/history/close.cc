@@ -180,6 +180,7 @@ absl::StatusOr<Outcome> ApplyClose(const RangeScope& scope, const Command& comma
     ChangeWindow(scope, close, floor);
     absl::Status status = DeleteGarbage(scope, close.garbage(), window.Horizon(floor), batch);
     if (!status.ok()) return status;
+    if (close.has_garbage()) window.Edit().sweep_next = close.garbage().next();
     window.Save(scope.range_id, batch);
   }
   outcome.response = window.Describe(floor);

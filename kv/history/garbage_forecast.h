@@ -62,11 +62,13 @@ class GarbageForecast {
     if (garbage == 0) return false;
     return 4 * garbage >= cost_ || floor >= VersionAfter(completed_at_, WaitMs());
   }
-  uint64_t WaitMs() const { return cost_ * kWaitPerStepMs; }
+  uint64_t WaitMs() const { return std::min(cost_ * kWaitPerStepMs, kWaitMsMax); }
 
  private:
   // A step takes about a microsecond, so such passes take 0.01% of the time.
   static constexpr uint64_t kWaitPerStepMs = 10;
+  // The 80 million small rows of a large range would otherwise keep their garbage for nine days.
+  static constexpr uint64_t kWaitMsMax = 24 * 3'600'000;
 
   std::map<uint64_t, uint64_t> ending_;  // Maps rounded ends to steps.
   uint64_t ended_ = 0;                   // The steps of rows that the horizon has passed.

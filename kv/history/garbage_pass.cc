@@ -20,6 +20,12 @@ namespace {
 // This many old values of one key are deleted as a span. Many short spans would slow all reads.
 constexpr int kRunRowsMin = 256;
 constexpr uint64_t kCommandBytesMax = 1 << 20;
+// A pass that finds no garbage still tells the replicas how far it is, about once a second.
+constexpr int kSilentSlicesMax = 200;
+
+bool LiesWithin(const std::string& key, const KeySpan& rows) {
+  return rows.begin < key && key < rows.end;
+}
 
 WindowState* StateOf(const RangeScope& scope) {
   return scope.window == nullptr ? nullptr : scope.window->state();
@@ -138,24 +144,35 @@ void GarbagePass::Advance(const RangeScope& scope) {
   WindowState& state = *StateOf(scope);
   const uint64_t id = scope.collection_id;
   const uint64_t horizon = HorizonOf(scope);
-  if (stage_ == Stage::kHistory) state.history.Complete(scope.floor);
-  if (stage_ == Stage::kData) {
+  // A stage that has resumed has not counted all rows, so it stays due.
+  if (stage_ == Stage::kHistory && is_whole_) state.history.Complete(scope.floor);
+  if (stage_ == Stage::kData && is_whole_) {
     state.data.Complete(scope.floor);
     // A last pass must clear the bound, even if the rows behind it were overwritten.
     state.data.AddEnding(std::max(state.row.expiring_until(), horizon + 1), horizon, 1);
   }
   first_horizon_ = horizon;
-  if (stage_ < Stage::kHistory && IsHistoryDue(state, horizon, scope.floor)) {
-    stage_ = Stage::kHistory;
-    left_ = {HistoryKey(id, scope.start, 0), HistoryEnd(id, scope.end)};
+  KeySpan data = {DataKey(id, scope.start),
+                  scope.end.empty() ? DataEnd(id) : DataKey(id, scope.end)};
+  const bool is_data_due = stage_ < Stage::kData && IsDataDue(state, horizon, scope.floor);
+  const bool resumes_data = is_data_due && LiesWithin(state.sweep_next, data);
+  if (stage_ < Stage::kHistory && !resumes_data && IsHistoryDue(state, horizon, scope.floor)) {
+    Enter(Stage::kHistory, {HistoryKey(id, scope.start, 0), HistoryEnd(id, scope.end)},
+          state.sweep_next);
     state.history.Reset();
-  } else if (stage_ < Stage::kData && IsDataDue(state, horizon, scope.floor)) {
-    stage_ = Stage::kData;
-    left_ = {DataKey(id, scope.start), scope.end.empty() ? DataEnd(id) : DataKey(id, scope.end)};
+  } else if (is_data_due) {
+    Enter(Stage::kData, std::move(data), state.sweep_next);
     state.data.Reset();
   } else {
     stage_ = Stage::kDone;
   }
+}
+
+void GarbagePass::Enter(Stage stage, KeySpan rows, const std::string& next) {
+  stage_ = stage;
+  left_ = std::move(rows);
+  is_whole_ = !LiesWithin(next, left_);
+  if (!is_whole_) left_.begin = next;
 }
 
 absl::Status GarbagePass::Search::Run(const Engine& engine) {
@@ -186,13 +203,18 @@ GarbagePass::Slice GarbagePass::End(const RangeScope& scope, Search search) {
   storage::v1::Garbage& garbage = *search.close.mutable_garbage();
   // If the bound were cleared at once, each single expiring row would cost a pass over all others.
   const uint64_t bound = VersionAfter(state->row.expiring_until(), state->data.WaitMs());
-  if (stage_ == Stage::kData && left_.begin >= left_.end && bound <= first_horizon_) {
+  const bool is_last = left_.begin >= left_.end;
+  if (stage_ == Stage::kData && is_whole_ && is_last && bound <= first_horizon_) {
     garbage.set_expired_to(first_horizon_);
   }
   slice.rows =
       static_cast<uint64_t>(garbage.rows_size()) + uint64_t{kRunRowsMin} * garbage.runs_size();
-  if (slice.rows > 0 || garbage.expired_to() != 0)
+  if (!is_last) garbage.set_next(left_.begin);
+  const bool reports = is_last ? !state->sweep_next.empty() : ++silent_slices_ >= kSilentSlicesMax;
+  if (slice.rows > 0 || garbage.expired_to() != 0 || reports) {
     slice.command = absl::Cord(search.close.SerializeAsString());
+    silent_slices_ = 0;
+  }
   return slice;
 }
 

@@ -2,7 +2,8 @@
 //
 // A pass only reads the engine. The leader runs it and proposes the commands, so all replicas
 // delete the same rows at the same place in the log. Other commands may come between the slices,
-// but a pass must be given up when the range's bounds change or a command fails. Not thread-safe.
+// but a pass must be given up when the range's bounds change or a command fails. The next pass
+// then goes on where the commands of this one have ended. Not thread-safe.
 
 #ifndef RASPUTIN_KV_HISTORY_GARBAGE_PASS_H_
 #define RASPUTIN_KV_HISTORY_GARBAGE_PASS_H_
@@ -60,10 +61,13 @@ class GarbagePass {
 
   // Completes the present stage, and begins the next one that is due.
   void Advance(const RangeScope& scope);
+  void Enter(Stage stage, KeySpan rows, const std::string& next);
 
   Stage stage_ = Stage::kNew;
   KeySpan left_;                // The stage has yet to read these keys.
   uint64_t first_horizon_ = 0;  // The horizon when the stage began.
+  bool is_whole_ = false;       // The stage began at its first row.
+  int silent_slices_ = 0;       // This many slices in a row have had no command.
 };
 
 }  // namespace rasputin::kv

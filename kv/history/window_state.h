@@ -6,6 +6,7 @@
 #define RASPUTIN_KV_HISTORY_WINDOW_STATE_H_
 
 #include <cstdint>
+#include <string>
 
 #include "kv/history/garbage_forecast.h"
 #include "rasputin/storage/v1/history.pb.h"
@@ -17,6 +18,7 @@ struct WindowState {
   GarbageForecast history;
   GarbageForecast data;
   uint64_t steps_written = 0;  // See TakeStepsWritten.
+  std::string sweep_next;      // The last pass has come as far as this key of the engine.
 };
 
 }  // namespace rasputin::kv

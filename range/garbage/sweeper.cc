@@ -46,7 +46,7 @@ class Sweeper::SliceJob final : public Job {
   }
 
   absl::Status Finish(const ClockReading& /*now*/) override {
-    // A pass that meets a damaged value is begun again later.
+    // A pass that meets a damaged value is resumed later.
     owner_->slicing_->failed = met_value_;
     owner_->found_ = std::move(search_);
     return met_value_ ? absl::OkStatus() : status_;

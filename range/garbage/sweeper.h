@@ -2,7 +2,7 @@
 //
 // It closes a range when enough garbage is due, because the horizon of an idle range stands still.
 // It then proposes what a kv::GarbagePass finds. A sweep that is refused or interrupted is given
-// up, and whoever leads then begins a new one. A job reads each slice, one at a time. The class is
+// up, and whoever leads then resumes it. A job reads each slice, one at a time. The class is
 // not thread-safe.
 
 #ifndef RASPUTIN_RANGE_GARBAGE_SWEEPER_H_

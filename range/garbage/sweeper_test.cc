@@ -8,6 +8,7 @@
 
 #include "kv/format/key.h"
 #include "kv/format/range_row_kind.h"
+#include "range/testing/merge_steps.h"
 #include "range/testing/test_cluster.h"
 #include "range/types/descriptor.h"
 #include "rasputin/kv/v1/kv.pb.h"
@@ -109,6 +110,18 @@ TEST_F(SweeperTest, ExpiredRowsGoAlthoughAllStoresRestartDuringTheSweep) {
   ASSERT_TRUE(cluster_.RunUntil([&] { return !HasWindowRow(); }));
   EXPECT_EQ(Rows(kv::kDataSpace), 1);
   ExpectEqualAndSilent();
+}
+
+// A pass takes five seconds here, and each leader has two.
+TEST_F(SweeperTest, GarbageAtBothEndsGoesAlthoughNoLeaderStaysForAWholePass) {
+  for (int i = 0; i < 2000; ++i) Set("m" + std::to_string(i));
+  Set("z", 1);
+  for (int round = 0; round < 20 && Rows(kv::kDataSpace) > 2000; ++round) {
+    ASSERT_TRUE(MergeSteps(&cluster_).Lead(kRange, round % 3 + 1));
+    cluster_.RunFor(2000);
+    if (round == 0) Set("a", 1);  // The pass has gone by this key.
+  }
+  EXPECT_EQ(Rows(kv::kDataSpace), 2000);
 }
 
 }  // namespace

@@ -29,6 +29,13 @@ constexpr uint64_t kSmallSliceDivisor = 32;
 constexpr consensus::Duration kPaceDoublesAfter = std::chrono::minutes(10);
 constexpr int64_t kPaceDoublingsMax = 16;
 
+// A pass that resumes begins with fresh digests, so it must not skip a difference or an absence.
+bool AllAgree(const type::v1::RangeComparison& comparison) {
+  const auto& all = comparison.replicas();
+  return !DigestsDiffer(comparison) &&
+         std::none_of(all.begin(), all.end(), [](const auto& one) { return one.absent(); });
+}
+
 }  // namespace
 
 Comparer::Comparer(const StoreOptions* options, ReplicaTable* replicas, Outbox* outbox,
@@ -131,7 +138,11 @@ void Comparer::Begin(const ClockReading& now, const Replica& replica,
   Pass pass;
   pass.range = replica.range();
   pass.generation = Generation(replica.descriptor().generation());
-  pass.began = due_ = now.boot;
+  const storage::v1::HashCommand& resumed =
+      replicas_->context().integrity->SliceToResume(pass.range, read.run_id());
+  pass.from = resumed.from();
+  pass.began = now.boot - std::chrono::milliseconds(resumed.spent_ms());
+  due_ = now.boot;
   pass.result.set_run_id(read.run_id());
   pass.result.set_trusted_store_id(read.trusted_store_id());
   const auto progress = replica.group().core().ListProgress(now);
@@ -175,6 +186,9 @@ void Comparer::Advance(const ClockReading& now) {
     command.set_slice_id(pass.slice_id);
     command.set_from(pass.from);
     command.set_size_bytes(options_->compare_slice_bytes);
+    command.set_resumable(AllAgree(pass.result));
+    command.set_run_id(pass.result.run_id());
+    command.set_spent_ms((now.boot - pass.began) / std::chrono::milliseconds(1));
     pass.digests.clear();
     due_ = now.boot + options_->lease_duration * (1 << pass.tries++);
     Propose(now, kv::Operation::kHash, command.SerializeAsString());

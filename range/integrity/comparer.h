@@ -2,8 +2,8 @@
 //
 // A *pass* proposes a kHash for each slice of a range, adds up the digests of each member, and ends
 // with a kVerdict. A caller's pass goes before one of the background, and takes no pauses. A pass
-// ends without a verdict if the range changes its leader or generation. The class is not
-// thread-safe.
+// ends without a verdict if the range changes its leader or generation, and the next one resumes it
+// . The class is not thread-safe.
 
 #ifndef RASPUTIN_RANGE_INTEGRITY_COMPARER_H_
 #define RASPUTIN_RANGE_INTEGRITY_COMPARER_H_

@@ -32,6 +32,7 @@ const type::v1::RangeComparison& IntegrityBook::VerdictOn(RangeId range) const {
 }
 
 absl::Status IntegrityBook::Load(RangeId range, const kv::Engine& engine) {
+  resumable_.erase(range);
   const auto row = engine.Get(VerdictKey(range));
   if (row.ok() && row->has_value()) verdicts_[range] = ParseVerdict(**row);
   return row.status();
@@ -40,6 +41,7 @@ absl::Status IntegrityBook::Load(RangeId range, const kv::Engine& engine) {
 void IntegrityBook::Record(RangeId range, const std::string& verdict, kv::IndexedBatch* batch) {
   batch->Put(VerdictKey(range), verdict);
   verdicts_[range] = ParseVerdict(verdict);
+  resumable_.erase(range);
 }
 
 absl::Status IntegrityBook::Split(RangeId parent, RangeId child, kv::IndexedBatch* batch) const {
@@ -50,6 +52,7 @@ absl::Status IntegrityBook::Split(RangeId parent, RangeId child, kv::IndexedBatc
 }
 
 absl::Status IntegrityBook::Merge(RangeId left, RangeId right, kv::IndexedBatch* batch) {
+  resumable_.erase(left);
   if (verdicts_.count(left) + verdicts_.count(right) == 0) return absl::OkStatus();
   const auto own = batch->Get(VerdictKey(left));
   const auto other = batch->Get(VerdictKey(right));
@@ -63,6 +66,17 @@ void IntegrityBook::Forget(RangeId range) {
   verdicts_.erase(range);
   due_slices.erase(range);
   halted.erase(range);
+  resumable_.erase(range);
+}
+
+void IntegrityBook::NoteSlice(RangeId range, const storage::v1::HashCommand& command) {
+  if (command.resumable()) resumable_[range] = command;
+}
+
+const storage::v1::HashCommand& IntegrityBook::SliceToResume(RangeId range, uint64_t run_id) const {
+  const auto found = resumable_.find(range);
+  const bool is_its_own = found != resumable_.end() && found->second.run_id() == run_id;
+  return is_its_own ? found->second : storage::v1::HashCommand::default_instance();
 }
 
 }  // namespace rasputin::range

@@ -47,12 +47,19 @@ class IntegrityBook {
   absl::Status Merge(RangeId left, RangeId right, kv::IndexedBatch* batch);
   void Forget(RangeId range);
 
+  // Notes a slice that was logged under the range's present generation. A verdict, a merge and a
+  // snapshot each drop the note.
+  void NoteSlice(RangeId range, const storage::v1::HashCommand& command);
+  // Returns the slice at which that comparison can resume. It is empty if there is none.
+  const storage::v1::HashCommand& SliceToResume(RangeId range, uint64_t run_id) const;
+
   std::map<RangeId, DueSlice> due_slices;
   std::map<RangeId, HaltedReplica> halted;
   bool has_new_halts = false;
 
  private:
   std::map<RangeId, type::v1::RangeComparison> verdicts_;
+  std::map<RangeId, storage::v1::HashCommand> resumable_;
 };
 
 }  // namespace rasputin::range

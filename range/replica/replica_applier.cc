@@ -221,8 +221,12 @@ void ReplicaApplier::ApplyComparison(const kv::Command& command, kv::IndexedBatc
   const std::string body(command.body);
   if (command.operation == kv::Operation::kHash) {
     IntegrityBook::DueSlice slice{StoreId(command.origin), {}, state_->descriptor, nullptr};
+    if (!slice.command.ParseFromString(body)) return;
+    if (command.generation == state_->descriptor.generation()) {
+      context_->integrity->NoteSlice(state_->range(), slice.command);
+    }
     // A replay hashes nothing. A leader that still waits asks again.
-    if (state_->applied() < state_->logged_at_start || !slice.command.ParseFromString(body)) return;
+    if (state_->applied() < state_->logged_at_start) return;
     context_->integrity->due_slices[state_->range()] = std::move(slice);
     state_->apply_state.Enter(ApplyState::kAwaitsView);
     return;
