@@ -360,7 +360,7 @@ TEST_F(LoadPattern, WhatWasDeletedMayBeMerged) {
     return MergeVerdict();
   };
   decide();
-  EXPECT_THAT(decide().reason, HasSubstr("ranges are merged below 80.0 KiB"));
+  EXPECT_THAT(decide().reason, HasSubstr("ranges are merged below 200.0 KiB"));
   ranges_ = Ranges();
   for (uint64_t n = 0; n < kKeys; ++n) {
     Submit(Delete(n));

@@ -22,8 +22,21 @@ namespace {
 using type::v1::RangeLoad;
 using type::v1::SplitThresholds;
 
-// Ranges that were split for relief merge up to this part of the size threshold, in hundredths.
+// Neighbours merge below this part of the size threshold, in hundredths. The part is higher
+// if they were split for relief.
+constexpr uint64_t kMergedSizePercent = 50;
 constexpr uint64_t kReliefSizePercent = 80;
+// Each of them may have this part of the threshold for time series.
+constexpr uint64_t kSeriesPercent = 20;
+// This is about half of the share from which a range is split for relief.
+constexpr double kStrainedShareMax = 1.0 / 6;
+// A range is large from this part of the threshold that has not grown, in hundredths.
+constexpr uint64_t kLargeSizePercent = 20;
+constexpr double kAlignedWritesPerSecondMin = 1;
+
+uint64_t PercentOf(uint64_t bytes, uint64_t percent) {
+  return bytes / 100 * percent + bytes % 100 * percent / 100;
+}
 
 // Store to role; a voter may be written in two ways.
 std::map<uint64_t, int> MembersOf(const RangeDescriptor& descriptor) {
@@ -43,13 +56,20 @@ std::string Busy(const RangeDescriptor& range) {
   return "";
 }
 
-// Why the size speaks against it; a dropped range is empty, whatever the engine still holds of it.
+// A dropped range is empty, whatever the engine still holds of it.
+uint64_t BytesOf(const RangeDescriptor& range, const RangeLoad& load) {
+  return range.dropped() ? 0 : load.size_bytes();
+}
+
 // The limit keeps a merged range from being split again, which a keyspace never is [E-17].
-std::string TooLarge(const RangeDescriptor& range, const char* which, uint64_t size_bytes,
+std::string TooLarge(const RangeDescriptor& left, uint64_t left_bytes, uint64_t right_bytes,
                      uint64_t limit) {
-  if (range.dropped() || size_bytes < limit || kv::IsNeverSplit(range.collection_type())) return "";
-  return absl::StrCat("the ", which, " range holds ", api::SizeText(size_bytes),
-                      ", ranges are merged below ", api::SizeText(limit));
+  const uint64_t both = left_bytes + right_bytes;
+  if (both == 0 || both < limit || kv::IsNeverSplit(left.collection_type())) return "";
+  const bool alone = left_bytes >= limit;
+  return absl::StrCat(alone ? "the left range holds " : "together they hold ",
+                      api::SizeText(alone ? left_bytes : both), ", ranges are merged below ",
+                      api::SizeText(limit));
 }
 
 std::string TooManySeries(const RangeDescriptor& range, const char* which, const RangeLoad& load,
@@ -128,10 +148,20 @@ bool IsIdle(const LoadPeaks& both, const MergeRules& rules) {
   return both.requests < rules.idle_requests_per_second && both.cpu_cores < rules.idle_cores;
 }
 
+// Peaks alone would not do, because the store may have had another, higher load minutes ago.
+bool IsSmallPart(const RangeLoad& both, const LedLoad& store) {
+  const auto is_small = [](double part, double all) { return part <= kStrainedShareMax * all; };
+  return is_small(both.reads_per_second() + both.writes_per_second(), store.requests_per_second) &&
+         is_small(both.cpu_cores(), store.cpu_cores) &&
+         is_small(both.peak_requests_per_second(),
+                  std::max(store.peak_requests_per_second, store.requests_per_second)) &&
+         is_small(both.peak_cpu_cores(), std::max(store.peak_cpu_cores, store.cpu_cores));
+}
+
 // The left range's leader will lead the merged range.
-std::string TooMuchForOneStore(const LoadPeaks& both, double right_share, const MergeRules& rules,
-                               const MergeContext& context) {
-  if (IsIdle(both, rules)) return "";
+std::string TooMuchForOneStore(const RangeLoad& both, const LedLoad& store, double right_share,
+                               const MergeRules& rules, const MergeContext& context) {
+  if (IsIdle(PeaksOf(both), rules) || IsSmallPart(both, store)) return "";
   if (context.left_store == nullptr || context.right_store == nullptr) {
     return "they had load in the last five minutes, and a leader has not reported its room";
   }
@@ -141,7 +171,34 @@ std::string TooMuchForOneStore(const LoadPeaks& both, double right_share, const 
   if (saturation < kSaturationAtEase) return "";
   return absl::StrCat("with both, the store would have been at ", FormatShare(saturation),
                       " of its limit in the last minute, ranges are merged below ",
-                      FormatShare(kSaturationAtEase));
+                      FormatShare(kSaturationAtEase),
+                      ", or if they have under a sixth of its load");
+}
+
+// Only writes gain from sharing a range. The limit on the sizes keeps a large range from
+// being copied again for each small neighbour on its left.
+std::string NotWorthCopying(const RangeLoad& left, const RangeLoad& right) {
+  const std::string start =
+      absl::StrCat("different stores hold the ranges, and the ", api::SizeText(right.size_bytes()),
+                   " of the right one are copied only ");
+  if (std::min(left.writes_per_second(), right.writes_per_second()) < kAlignedWritesPerSecondMin) {
+    return start + "while both are written";
+  }
+  if (left.size_bytes() < right.size_bytes() / 2) return start + "to a range of half that or more";
+  return "";
+}
+
+// Decides about a merge that nothing but the stores may stand against.
+MergeVerdict JudgeStores(const RangeReview& left, const RangeDescriptor& right,
+                         const RangeLoad& right_load, uint64_t large_bytes,
+                         const MergeContext& context, std::string reason) {
+  if (StoresObstacle(left.descriptor, right).empty()) return {.merge = true, .reason = reason};
+  const bool large = BytesOf(right, right_load) >= large_bytes;
+  if (large && !context.aligning) {
+    std::string costly = NotWorthCopying(left.load, right_load);
+    if (!costly.empty()) return {.reason = std::move(costly), .lasts = true};
+  }
+  return {.align = true, .reason = std::move(reason), .copies_much = large};
 }
 
 }  // namespace
@@ -188,30 +245,30 @@ MergeVerdict DecideMerge(const RangeReview& left, const RangeDescriptor& right,
   if (std::string obstacle = MergeObstacle(left.descriptor, right); !obstacle.empty()) {
     return refuse(std::move(obstacle));
   }
-  const uint64_t percent = context.split_for_relief ? kReliefSizePercent : rules.size_percent;
+  const auto or_in_force = [&thresholds](uint64_t bytes) {
+    return bytes != 0 ? bytes : thresholds.size_bytes();
+  };
   const uint64_t size_limit =
-      thresholds.size_bytes() / 100 * percent + thresholds.size_bytes() % 100 * percent / 100;
-  const uint64_t series_limit =
-      rules.split_series * (context.split_for_relief ? percent / 2 : percent) / 100;
+      PercentOf(or_in_force(left.merged_threshold_bytes),
+                context.split_for_relief ? kReliefSizePercent : kMergedSizePercent);
+  std::string large = TooLarge(left.descriptor, BytesOf(left.descriptor, left.load),
+                               BytesOf(right, right_load), size_limit);
+  const uint64_t series_limit = PercentOf(
+      rules.split_series, context.split_for_relief ? kReliefSizePercent / 2 : kSeriesPercent);
   const struct {
     const RangeDescriptor& range;
     const RangeLoad& load;
     const char* which;
   } sides[] = {{left.descriptor, left.load, "left"}, {right, right_load, "right"}};
   for (const auto& side : sides) {
-    std::string large = TooLarge(side.range, side.which, side.load.size_bytes(), size_limit);
     if (large.empty()) large = TooManySeries(side.range, side.which, side.load, series_limit);
-    if (!large.empty()) return refuse(std::move(large));
   }
-  if (context.split_for_relief) {
-    std::string large =
-        TooLarge(right, "merged", left.load.size_bytes() + right_load.size_bytes(), size_limit);
-    if (!large.empty()) return refuse(std::move(large));
-  }
+  if (!large.empty()) return {.reason = std::move(large), .lasts = true};
   const LoadPeaks peaks = PeaksOfBoth(left.load, right_load);
   std::string busy = TooBusy(peaks, thresholds, rules);
   if (busy.empty() && thresholds.cpu_millicores() == 0) {
-    busy = TooMuchForOneStore(peaks, right_load.store_share(), rules, context);
+    busy = TooMuchForOneStore(LoadOfBoth(left, right, right_load), left.store_load,
+                              right_load.store_share(), rules, context);
   }
   if (!busy.empty()) return refuse(std::move(busy));
   std::string early =
@@ -225,14 +282,15 @@ MergeVerdict DecideMerge(const RangeReview& left, const RangeDescriptor& right,
   if (!early.empty()) return refuse(std::move(early));
   std::string reason = absl::StrCat(
       "the ranges hold ", api::SizeText(left.load.size_bytes()), " and ",
-      api::SizeText(right_load.size_bytes()), ", each below ", api::SizeText(size_limit),
-      ", and together had at most ", FormatCount(peaks.requests), " requests/s recently");
+      api::SizeText(right_load.size_bytes()), ", together below ", api::SizeText(size_limit),
+      ", and had at most ", FormatCount(peaks.requests), " requests/s recently");
   if (kv::IsNeverSplit(left.descriptor.collection_type())) {
     reason = "the right range was dropped, and the left one is never split for its size";
   }
   if (context.split_for_relief) reason += "; their split relieves no store any more";
-  const bool together = StoresObstacle(left.descriptor, right).empty();
-  return {together, !together, std::move(reason)};
+  return JudgeStores(left, right, right_load,
+                     PercentOf(or_in_force(left.base_threshold_bytes), kLargeSizePercent), context,
+                     std::move(reason));
 }
 
 RangeLoad LoadOfBoth(const RangeReview& left, const RangeDescriptor& right,

@@ -19,9 +19,7 @@ namespace rasputin::range {
 struct MergeRules {
   // The left range, and so the boundary between the two, is this old (RangeLoad.age_seconds).
   consensus::Duration age_min = std::chrono::minutes(10);
-  // Each is below this part of the size threshold, in hundredths.
-  uint64_t size_percent = 20;
-  // Each also has at most that part of these time series; see SplitRules::series.
+  // Each has at most a fifth of these time series; see SplitRules::series.
   uint64_t split_series = 100'000;
   // The peaks of five minutes of both together stay below this part of each load threshold, in
   // hundredths.
@@ -46,6 +44,8 @@ struct MergeContext {
   // The peaks of their leaders' stores. Null: not known. They are the same object for one store.
   const type::v1::ProcessorLoad* left_store = nullptr;
   const type::v1::ProcessorLoad* right_store = nullptr;
+  // The right range is already being moved for this merge.
+  bool aligning = false;
 };
 
 struct MergeVerdict {
@@ -54,11 +54,16 @@ struct MergeVerdict {
   bool align = false;
   // One sentence with figures, without keys: why, or what stands against it.
   std::string reason;
+  // The sizes stand against it, which seldom changes within a minute.
+  bool lasts = false;
+  // The alignment copies a large range, so no other such one should run beside it.
+  bool copies_much = false;
 };
 
 // `right` and `right_load` are what the leader of the right neighbour says; `thresholds` are in
 // force for the left range (RangeReview.thresholds). Unless they limit processor time, ranges with
-// load merge only if the left one's store could have served both with ease.
+// load merge only if the left one's store could have served both with ease, or if they are a small
+// part of its load.
 MergeVerdict DecideMerge(const RangeReview& left, const RangeDescriptor& right,
                          const type::v1::RangeLoad& right_load,
                          const type::v1::SplitThresholds& thresholds, const MergeRules& rules,

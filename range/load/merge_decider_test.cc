@@ -67,10 +67,9 @@ MergeVerdict Decide(const Pair& pair) {
 TEST(MergeDecider, MergesSmallQuietOldNeighbours) {
   const MergeVerdict verdict = Decide(Quiet());
   EXPECT_TRUE(verdict.merge);
-  EXPECT_EQ(
-      verdict.reason,
-      "the ranges hold 10.0 MiB and 20.0 MiB, each below 51.2 MiB, and together had at most 200 "
-      "requests/s recently");
+  EXPECT_EQ(verdict.reason,
+            "the ranges hold 10.0 MiB and 20.0 MiB, together below 128.0 MiB, and had at most 200 "
+            "requests/s recently");
 }
 
 TEST(MergeDecider, SaysWhatStandsAgainstIt) {
@@ -78,12 +77,14 @@ TEST(MergeDecider, SaysWhatStandsAgainstIt) {
     std::function<void(Pair*)> change;
     const char* reason;
   } cases[] = {
-      {[](Pair* p) { p->left.load.set_size_bytes(52 * kMiB); },
-       "the left range holds 52.0 MiB, ranges are merged below 51.2 MiB"},
+      {[](Pair* p) { p->left.load.set_size_bytes(128 * kMiB); },
+       "the left range holds 128.0 MiB, ranges are merged below 128.0 MiB"},
+      {[](Pair* p) { p->left.merged_threshold_bytes = 60 * kMiB; },
+       "together they hold 30.0 MiB, ranges are merged below 30.0 MiB"},
       {[](Pair* p) { p->right_load.set_series(20'001); },
        "the right range holds 20001 series, ranges are merged up to 20000"},
-      {[](Pair* p) { p->right_load.set_size_bytes(300 * kMiB); },
-       "the right range holds 300.0 MiB, ranges are merged below 51.2 MiB"},
+      {[](Pair* p) { p->right_load.set_size_bytes(118 * kMiB); },
+       "together they hold 128.0 MiB, ranges are merged below 128.0 MiB"},
       {[](Pair* p) { p->right_load.set_peak_requests_per_second(1150); },
        "together they had up to 1,250 requests/s in five minutes, ranges are merged below 1,250/s"},
       {[](Pair* p) { p->left.load.set_cpu_cores(0.25); },

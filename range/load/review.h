@@ -40,12 +40,32 @@ struct StoreStrain {
   std::string text;         // Says so, or why not, as a clause. Empty: nothing is measured.
 };
 
+// How the ranges of a collection are spread, from which their size threshold follows.
+struct CollectionSpread {
+  uint64_t ranges = 1;
+  uint64_t replicas = 1;  // Each range is meant to have so many.
+  uint64_t stores = 1;    // So many may hold them.
+};
+
+// The load of all ranges that a store leads. The fields mean the same as those of RangeLoad.
+struct LedLoad {
+  double requests_per_second = 0;
+  double cpu_cores = 0;
+  double peak_requests_per_second = 0;
+  double peak_cpu_cores = 0;
+};
+
 struct RangeReview {
   RangeDescriptor descriptor;
   type::v1::RangeLoad load;
-  // In force: the collection's, else those of the flags; the size is that of a small database, if
-  // it is one (split_rules.h).
+  // These are in force: the collection's, or else those of the flags. The size follows the number
+  // of ranges (split_rules.h).
   type::v1::SplitThresholds thresholds;
+  // The size threshold with one range fewer, and the one that has not grown. 0 means that it equals
+  // the one in force.
+  uint64_t merged_threshold_bytes = 0;
+  uint64_t base_threshold_bytes = 0;
+  LedLoad store_load;
   SplitVerdict split;
   // Since the leader began to measure; only where one range was asked for (Store::DescribeLoad).
   std::vector<type::v1::OperationLoad> operations;
@@ -55,7 +75,10 @@ struct ReviewOptions {
   // What collections set, by id; those that set nothing may be missing. Remembered by the store
   // until the next review that begins at the first range.
   std::map<uint64_t, type::v1::SplitThresholds> thresholds;
-  StoreStrain strain;  // Remembered likewise.
+  // The key is a collection's id, and the threshold of a missing one does not grow. This and the
+  // strain are remembered likewise.
+  std::map<uint64_t, CollectionSpread> spreads;
+  StoreStrain strain;
   // At most so many of those that had something to do are looked at, from where the last review
   // ended.
   size_t ranges_max = SIZE_MAX;

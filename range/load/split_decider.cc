@@ -16,8 +16,8 @@ namespace {
 
 using type::v1::SplitThresholds;
 
-// What is left behind at a tail must have this part of the size threshold, in hundredths: as much
-// as keeps it from being merged (MergeRules::size_percent).
+// What is left behind at a tail must have this part of the size threshold, in hundredths. Otherwise
+// splits would follow the tail as fast as they can.
 constexpr uint64_t kTailSizePercent = 20;
 
 // A range with less of its store's load is not split for relief, because moving it whole will do.

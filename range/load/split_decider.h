@@ -44,8 +44,8 @@ struct SplitInput {
 //
 // - by load: where the samples say that it is divided (key_sampler.h). A hot key is isolated in two
 //   steps, at the key and behind it; then it is only reported. Where requests follow a tail, the
-//   range is split there if what is left behind is so large that it is not merged back (a fifth of
-//   the size threshold); otherwise, as after such a split, another one would only follow the tail;
+//   range is split there if a fifth of the size threshold is left behind;
+//   otherwise, as after such a split, another one would only follow the tail;
 // - by size or by the number of time series, also where the load has no key that divides it: in
 //   the middle of the data.
 //

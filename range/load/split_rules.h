@@ -10,14 +10,17 @@
 #include <cstdint>
 
 #include "consensus/core/types.h"
+#include "range/load/review.h"
 #include "rasputin/type/v1/collection.pb.h"
 
 namespace rasputin::range {
 
-// The defaults are those of the flags of rasputind.
+// The defaults are those of the flags of rasputind, except that of `size_max_bytes`.
 struct SplitRules {
   // Data of a range, in bytes, and its load; a collection may set its own (SplitThresholds).
   uint64_t size_bytes = 256 << 20;
+  // The size threshold grows up to this. It stays fixed unless this exceeds `size_bytes`.
+  uint64_t size_max_bytes = 0;
   // A range also splits beyond so many time series, because its upkeep visits each of them.
   uint64_t series = 100'000;
   // A load threshold of 0 is not set. Unless `cpu_millicores` is set, a range also splits where
@@ -57,16 +60,23 @@ class SizeCap {
   uint64_t found_bytes_ = 0;
 };
 
-// What counts for a range: what its collection sets, and where that is 0 the rules. The size is not
-// yet that of a small database.
+// Returns what the collection sets, and the rules where that is 0. The size does not yet depend on
+// the number of ranges.
 type::v1::SplitThresholds ThresholdsInForce(const SplitRules& rules,
                                             const type::v1::SplitThresholds& collection);
 
-// Of a store that holds `ranges` ranges of users: the size at which one of them splits. With a
-// small size of 16 MiB a split follows at 16 MiB from one range, at 32 MiB from two, and from 16
-// ranges on at 256 MiB. At most `size_bytes`. A range that was merged (merge_decider.h) is below
-// it: each half had less than a fifth, and with one range fewer at least half of the size is left.
+// Returns the size threshold of a collection of keys that sets none itself.
+uint64_t GrownSize(const SplitRules& rules, const CollectionSpread& spread);
+
+// Returns the lower threshold of a small database, whose stores hold `ranges` ranges of users each.
+// With a small size of 16 MiB, one range splits at 16 MiB, two split at 32 MiB, and so on up to
+// `size_bytes`, which is the result if the database is not small.
 uint64_t SizeForRanges(const SplitRules& rules, uint64_t size_bytes, uint64_t ranges);
+
+// Sets the thresholds of a review from its descriptor. `store_ranges` is the number of ranges of
+// users on the leader's store.
+void SetThresholds(const SplitRules& rules, const type::v1::SplitThresholds& collection,
+                   CollectionSpread spread, uint64_t store_ranges, RangeReview* review);
 
 }  // namespace rasputin::range
 

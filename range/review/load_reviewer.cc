@@ -12,7 +12,6 @@
 #include "kv/range_state/session_rows.h"
 #include "kv/timeseries/series_rows.h"
 #include "kv/types/survey.h"
-#include "kv/types/table.h"
 #include "range/load/middle_key.h"
 #include "range/types/descriptor.h"
 
@@ -25,6 +24,7 @@ using type::v1::RangeLoad;
 using type::v1::SplitThresholds;
 
 // A range's size is stale once 1/kSizeParts of the threshold was written or kSizeAge has passed.
+// Placement relies on these sizes too, so the threshold's growth does not count here.
 constexpr uint64_t kSizeParts = 16;
 constexpr Duration kSizeAge = std::chrono::seconds(60);
 // An oversized range refuses data for this long after a review.
@@ -135,6 +135,7 @@ std::vector<RangeReview> LoadReviewer::ReviewRanges(const ClockReading& now,
                                                     const ReviewOptions& options, bool* more) {
   if (!reviewed_last_.IsSet()) {
     collection_thresholds_ = options.thresholds;
+    spreads_ = options.spreads;
     strain_ = options.strain;
   }
   std::vector<RangeReview> reviews;
@@ -145,7 +146,7 @@ std::vector<RangeReview> LoadReviewer::ReviewRanges(const ClockReading& now,
       ++splits;
       loads_->MeterOf(now.boot, replica->range(), &replica->load())->split_proposed = now.boot;
     }
-    if (options.refuse_growth) RefuseGrowth(now, replica);
+    if (options.refuse_growth) RefuseGrowth(now, review, replica);
     if (replica->load().meter != nullptr) replica->load().meter->active = false;
     return review;
   };
@@ -172,9 +173,7 @@ std::optional<RangeReview> LoadReviewer::DescribeLoad(const ClockReading& now, R
   Replica* replica = replicas_->Find(range);
   if (replica == nullptr || !FollowLeadership(now, replica)) return std::nullopt;
   if (!briefly || replica->load().size_bytes == 0) RefreshSize(now, replica);
-  RangeReview review;
-  review.descriptor = replica->descriptor();
-  review.thresholds = ThresholdsOf(*replica);
+  RangeReview review = BeginReview(now, *replica);
   review.load = LoadOf(now, replica);
   review.load.set_store_share(HighestShareOf(now.boot, review.load, &loads_->total()));
   review.split = DecideSplit(SplitInputOf(now, replica), review.thresholds, options_->split);
@@ -272,29 +271,28 @@ bool LoadReviewer::FollowLeadership(const ClockReading& now, Replica* replica) {
   return true;
 }
 
-SplitThresholds LoadReviewer::CollectionThresholds(const Replica& replica) const {
-  const auto found = collection_thresholds_.find(replica.descriptor().collection_id());
-  SplitRules rules = options_->split;
-  if (const kv::TypeEntry* type = kv::FindType(replica.descriptor().collection_type())) {
-    rules.size_bytes *= type->split_size_factor;
-  }
-  return ThresholdsInForce(
-      rules, found == collection_thresholds_.end() ? SplitThresholds() : found->second);
-}
-
-SplitThresholds LoadReviewer::ThresholdsOf(const Replica& replica) const {
-  SplitThresholds thresholds = CollectionThresholds(replica);
+RangeReview LoadReviewer::BeginReview(const ClockReading& now, const Replica& replica) {
+  RangeReview review;
+  review.descriptor = replica.descriptor();
+  const auto own = collection_thresholds_.find(review.descriptor.collection_id());
+  const auto spread = spreads_.find(review.descriptor.collection_id());
   const uint64_t user_ranges =
       replicas_->all().size() - replicas_->all().count(RangeId(kMetaRangeId));
-  thresholds.set_size_bytes(SizeForRanges(options_->split, thresholds.size_bytes(), user_ranges));
-  return thresholds;
+  SetThresholds(
+      options_->split, own == collection_thresholds_.end() ? SplitThresholds() : own->second,
+      spread == spreads_.end() ? CollectionSpread() : spread->second, user_ranges, &review);
+  const LoadRates mean = loads_->total().Mean(now.boot);
+  const LoadPeaks peaks = loads_->total().Peaks(now.boot);
+  review.store_load = {mean.requests(), mean.cpu_cores, peaks.requests, peaks.cpu_cores};
+  return review;
 }
 
-void LoadReviewer::RefreshSizeIfStale(const ClockReading& now, const SplitThresholds& thresholds,
+void LoadReviewer::RefreshSizeIfStale(const ClockReading& now, const RangeReview& review,
                                       Replica* replica) {
   RangeMeter* meter = replica->load().meter.get();
   const bool known = meter != nullptr && meter->size_asked != Instant::min();
-  if (known && meter->bytes_since < thresholds.size_bytes() / kSizeParts &&
+  const uint64_t threshold = std::min(review.thresholds.size_bytes(), review.base_threshold_bytes);
+  if (known && meter->bytes_since < threshold / kSizeParts &&
       now.boot < meter->size_asked + kSizeAge) {
     return;
   }
@@ -332,10 +330,8 @@ RangeLoad LoadReviewer::LoadOf(const ClockReading& now, Replica* replica) {
 }
 
 RangeReview LoadReviewer::Review(const ClockReading& now, bool must_wait, Replica* replica) {
-  RangeReview review;
-  review.descriptor = replica->descriptor();
-  review.thresholds = ThresholdsOf(*replica);
-  RefreshSizeIfStale(now, review.thresholds, replica);
+  RangeReview review = BeginReview(now, *replica);
+  RefreshSizeIfStale(now, review, replica);
   review.load = LoadOf(now, replica);
   SplitInput input = SplitInputOf(now, replica);
   input.must_wait = must_wait;
@@ -390,12 +386,15 @@ std::optional<std::string> LoadReviewer::FindMiddle(const ClockReading& now, Rep
 
 // The refusal expires unless a review renews it, because a range that nobody splits must be able to
 // grow. So must a range that cannot be split because it holds one row.
-void LoadReviewer::RefuseGrowth(const ClockReading& now, Replica* replica) {
+void LoadReviewer::RefuseGrowth(const ClockReading& now, const RangeReview& review,
+                                Replica* replica) {
   RangeMeter* meter = replica->load().meter.get();
   if (meter == nullptr || replica->range().value() == kMetaRangeId) return;
   if (kv::IsNeverSplit(replica->descriptor().collection_type())) return;  // [E-17]
   const uint64_t size_bytes = replica->load().data_bytes;
-  meter->cap.Follow(size_bytes, CollectionThresholds(*replica).size_bytes());
+  // The lower threshold of a small database refuses nothing.
+  meter->cap.Follow(size_bytes,
+                    std::max(review.thresholds.size_bytes(), review.base_threshold_bytes));
   meter->full_until = Instant::min();
   if (size_bytes <= meter->cap.bytes()) return;
   // A merge forbids every split key, so a search now would wrongly find the data indivisible.

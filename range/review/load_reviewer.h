@@ -45,11 +45,9 @@ class LoadReviewer {
  private:
   // Returns whether the replica leads. Discards measurements from another term or other bounds.
   bool FollowLeadership(const ClockReading& now, Replica* replica);
-  type::v1::SplitThresholds CollectionThresholds(const Replica& replica) const;
-  // Returns the collection's thresholds, with the size lowered while the store has few ranges.
-  type::v1::SplitThresholds ThresholdsOf(const Replica& replica) const;
-  void RefreshSizeIfStale(const ClockReading& now, const type::v1::SplitThresholds& thresholds,
-                          Replica* replica);
+  // Returns a review that lacks the range's load and the verdict.
+  RangeReview BeginReview(const ClockReading& now, const Replica& replica);
+  void RefreshSizeIfStale(const ClockReading& now, const RangeReview& review, Replica* replica);
   void RefreshSize(const ClockReading& now, Replica* replica);
   type::v1::RangeLoad LoadOf(const ClockReading& now, Replica* replica);
   RangeReview Review(const ClockReading& now, bool must_wait, Replica* replica);
@@ -57,7 +55,7 @@ class LoadReviewer {
   SplitInput SplitInputOf(const ClockReading& now, Replica* replica) const;
   // Returns a key that halves the range's data, or nullopt if there is none.
   std::optional<std::string> FindMiddle(const ClockReading& now, Replica* replica);
-  void RefuseGrowth(const ClockReading& now, Replica* replica);
+  void RefuseGrowth(const ClockReading& now, const RangeReview& review, Replica* replica);
   // Also frees the meter of a range that is idle or no longer led. `replica` may be null.
   bool HasLoad(const ClockReading& now, Replica* replica);
   // Continues the pass over the metered ranges, in the order of their ids.
@@ -73,7 +71,8 @@ class LoadReviewer {
 
   // Holds the thresholds of the last review, by collection id.
   std::map<uint64_t, type::v1::SplitThresholds> collection_thresholds_;
-  StoreStrain strain_;     // As of the last review.
+  std::map<uint64_t, CollectionSpread> spreads_;  // As of the last review, like `strain_`.
+  StoreStrain strain_;
   RangeId reviewed_last_;  // NextWithLoad continues after this range. It is 0 between passes.
   RangeId quiet_last_;     // NextWithoutLoad continues after this range.
 };

@@ -26,6 +26,8 @@ inline constexpr uint32_t kPiecesVersion = 16;
 inline constexpr uint32_t kBatchSharesVersion = 16;
 // A stream of running totals is what its sender declares [C-21].
 inline constexpr uint32_t kDeclaredStreamsVersion = 16;
+// The size at which ranges split grows with their number.
+inline constexpr uint32_t kGrowingRangesVersion = 16;
 inline constexpr uint32_t kNewestClusterVersion = 16;
 
 // Reads a cluster version from a field, which is 0 in stored data of the first version.

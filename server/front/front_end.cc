@@ -251,8 +251,9 @@ class FrontEnd::Impl {
   PeerCalls peer_calls{&parts, store, &router, &meta, &version, &follower};
 
   HeadroomWatch headroom{&parts, &options, self, store, &router, &dispatcher};
-  Autopilot autopilot{&parts, &options,        self,       store,     &router, &dispatcher,
-                      &meta,  ports.decisions, &decisions, &splitter, &merger, &headroom};
+  Autopilot autopilot{&parts,   &options,        self,       store,     &router, &dispatcher,
+                      &meta,    ports.decisions, &decisions, &splitter, &merger, &headroom,
+                      &version, &follower};
   CollectionWatch collection_watch{&parts, self, &meta, &collection_calls, &dropper};
   FenceWatch fence_watch{&parts, self, &router, &meta, &version, &follower};
   QuotaWatch quota_watch{&parts, &options, self, &router, &dispatcher, &meta};

@@ -15,6 +15,8 @@
 #include "absl/strings/str_cat.h"
 #include "range/load/merge_decider.h"
 #include "range/types/descriptor.h"
+#include "range/types/formats.h"
+#include "server/front/autopilot/collection_spreads.h"
 #include "server/front/directory/meta_client.h"
 #include "server/front/ports/replica_report.h"
 
@@ -48,6 +50,10 @@ constexpr Duration kPauseInReview = std::chrono::milliseconds(2);
 // longest period is well below the time for which an oversized range refuses data.
 constexpr Duration kPeriodPerBatch = std::chrono::milliseconds(40);
 constexpr Duration kPeriodMax = std::chrono::seconds(5);
+// A merge brings the next review forward, so that a thousand ranges merge within minutes.
+constexpr Duration kPeriodAfterMerge = std::chrono::milliseconds(100);
+// Ranges that are too large rest for so long. Otherwise they would take all questions for ever.
+constexpr Duration kPauseIfTooLarge = std::chrono::minutes(1);
 // This limits running merges and questions to neighbours together.
 constexpr size_t kQuestionsMax = 8;
 
@@ -91,7 +97,8 @@ std::string DescribeAbsentMember(const char* which, const admin::v1::DescribeRan
 Autopilot::Autopilot(PartList* parts, const FrontOptions* options, StoreId self, StorePort* store,
                      api::Router* router, Dispatcher* dispatcher, MetaClient* meta,
                      DecisionsPort* port, DecisionLog* log, RangeSplitter* splitter,
-                     RangeMerger* merger, HeadroomWatch* headroom)
+                     RangeMerger* merger, HeadroomWatch* headroom, ClusterVersion* version,
+                     DirectoryFollower* directory)
     : FrontPart(parts),
       options_(options),
       self_(self),
@@ -103,12 +110,28 @@ Autopilot::Autopilot(PartList* parts, const FrontOptions* options, StoreId self,
       log_(log),
       splitter_(splitter),
       merger_(merger),
-      headroom_(headroom) {
+      headroom_(headroom),
+      version_(version),
+      directory_(directory) {
   if (options_->autopilot.enabled || !options_->settings.flags.empty())
     tasks_.Spawn(ReviewPeriodically());
 }
 
+// A node that has just started would otherwise cut large ranges to the least threshold.
+Task<> Autopilot::AwaitDirectory() {
+  if (options_->directory_period == Duration::zero()) co_return;  // No threshold grows then.
+  while (!directory_->has_tried() || !directory_->copy()->loaded() || version_->AwaitsRaise()) {
+    co_await Sleep(options_->autopilot.period);
+  }
+  while (version_->in_force() < range::kGrowingRangesVersion) {
+    const auto read = co_await version_->Read(now().boot + kQuestionDuration);
+    if (read.ok()) co_return;
+    co_await Sleep(options_->autopilot.period);
+  }
+}
+
 Task<> Autopilot::ReviewPeriodically() {
+  co_await AwaitDirectory();
   while (true) {
     while (!options_->autopilot.enabled) co_await Sleep(options_->autopilot.period);
     const Instant began = now().boot;
@@ -120,7 +143,9 @@ Task<> Autopilot::ReviewPeriodically() {
     for (; ReviewBatch(&options); ++batches) co_await Sleep(kPauseInReview);
     const Duration stretched = std::min(kPeriodMax, kPeriodPerBatch * batches);
     const Instant next = began + std::max(options_->autopilot.period, stretched);
-    co_await SleepUntil(std::max(next, now().boot + kPauseInReview));
+    const bool merged = co_await merged_.Wait(std::max(next, now().boot + kPauseInReview));
+    const Instant earliest = began + std::max(kPeriodAfterMerge, stretched);
+    if (merged) co_await SleepUntil(std::max(earliest, now().boot + kPauseInReview));
   }
 }
 
@@ -152,6 +177,10 @@ range::ReviewOptions Autopilot::OptionsOfReview() {
       options.thresholds[collection.id()] = collection.options().split();
     }
   });
+  if (version_->in_force() >= range::kGrowingRangesVersion) {
+    options.spreads = FindSpreads(directory_->copy()->range_counts(), *router_,
+                                  options_->placement_rules.replication_factor);
+  }
   return options;
 }
 
@@ -204,6 +233,7 @@ Task<> Autopilot::Split(RangeReview review) {
     Announce(DECISION_KIND_SPLIT, DECISION_OUTCOME_FAILED, id, FailureOf(reason, halves));
     co_return;
   }
+  directory_->ReadSoon();
   if (review.split.for_relief) headroom_->NoteReliefSplit(right);
   Announce(DECISION_KIND_SPLIT, DECISION_OUTCOME_DONE, id,
            absl::StrCat(reason, "; the right half is range ", right));
@@ -316,9 +346,21 @@ std::optional<std::string> Autopilot::Decide(const RangeReview& left, const Repo
   const StoreId right_leader(right.store_id());
   headroom_->AskSoon(right_leader);
   const range::MergeContext context = {headroom_->WasSplitForRelief(right.range().range_id()),
-                                       headroom_->PeakOf(self_), headroom_->PeakOf(right_leader)};
-  const range::MergeVerdict verdict =
+                                       headroom_->PeakOf(self_), headroom_->PeakOf(right_leader),
+                                       active};
+  range::MergeVerdict verdict =
       range::DecideMerge(left, right.range(), right.load(), left.thresholds, rules, context);
+  if (verdict.copies_much && !active && IsCopyingMuch()) {
+    verdict = {.reason = absl::StrCat("different stores hold the ranges, and the large neighbour "
+                                      "of range ",
+                                      copying_for_, " is moved first"),
+               .lasts = true};
+  }
+  if (verdict.copies_much && !active) copying_for_ = id;
+  if (verdict.lasts) {
+    failures_[id].not_before =
+        now().boot + std::min(kPauseIfTooLarge, options_->autopilot.merge_rules.age_min);
+  }
   if (!verdict.merge && !verdict.align) {
     colocations_.Drop(id);
     NoteObstacle(id, verdict.reason);
@@ -340,6 +382,12 @@ std::optional<std::string> Autopilot::Decide(const RangeReview& left, const Repo
   return std::nullopt;
 }
 
+bool Autopilot::IsCopyingMuch() const {
+  const std::vector<type::v1::MergeWish> wishes = colocations_.List(now().boot);
+  return std::any_of(wishes.begin(), wishes.end(),
+                     [this](const auto& wish) { return wish.left_range_id() == copying_for_; });
+}
+
 // The merge names both ranges, because the verdict applies only to them. If somebody else has
 // merged them meanwhile, the next neighbour is not absorbed instead. Their load and age are carried
 // over only if the merged range has exactly their bounds.
@@ -359,6 +407,8 @@ Task<> Autopilot::Merge(RangeReview left, Report right, std::string reason) {
   if (merged.ok()) {
     failures_.erase(id);
     colocations_.Drop(id);
+    directory_->ReadSoon();
+    merged_.Raise();
     if (merged->end_key() == right.range().end_key()) store_->CarryLoad(now(), *merged, both);
     Announce(DECISION_KIND_MERGE, DECISION_OUTCOME_DONE, id, reason);
     co_return;

@@ -23,9 +23,12 @@
 #include "server/front/autopilot/colocation_requests.h"
 #include "server/front/autopilot/decision_log.h"
 #include "server/front/autopilot/headroom_watch.h"
+#include "server/front/directory/cluster_version.h"
+#include "server/front/directory/directory_follower.h"
 #include "server/front/range_changes/range_merger.h"
 #include "server/front/range_changes/range_splitter.h"
 #include "server/front/routing/front_part.h"
+#include "server/front/tasks/condition.h"
 
 namespace rasputin::server {
 
@@ -34,8 +37,8 @@ class Autopilot : public FrontPart {
   // `port` may be null.
   Autopilot(PartList* parts, const FrontOptions* options, StoreId self, StorePort* store,
             api::Router* router, Dispatcher* dispatcher, MetaClient* meta, DecisionsPort* port,
-            DecisionLog* log, RangeSplitter* splitter, RangeMerger* merger,
-            HeadroomWatch* headroom);
+            DecisionLog* log, RangeSplitter* splitter, RangeMerger* merger, HeadroomWatch* headroom,
+            ClusterVersion* version, DirectoryFollower* directory);
 
   // Returns why the range cannot merge with any neighbour, or nullopt if there is no such reason.
   std::optional<type::v1::Decision> WhyNotMerged(const ClockReading& now,
@@ -47,13 +50,15 @@ class Autopilot : public FrontPart {
 
  private:
   using Report = admin::v1::DescribeRangeResponse;
-  // Counts the consecutive failed merges of a range.
+  // Counts the consecutive failed merges of a range, and holds back its next attempt.
   struct Failures {
     int count = 0;
     Instant not_before;  // The earliest time for the next attempt.
   };
 
   Task<> ReviewPeriodically();
+  // Ends when the node knows all that the size thresholds depend on.
+  Task<> AwaitDirectory();
   range::ReviewOptions OptionsOfReview();
   // Returns true while moves of this store's replicas may relieve it without a split.
   bool AwaitsMoves();
@@ -72,6 +77,8 @@ class Autopilot : public FrontPart {
   // Returns the reason if the ranges are to merge. If only their stores stand against that, it asks
   // placement to move them together.
   std::optional<std::string> Decide(const range::RangeReview& left, const Report& right);
+  // Returns true if the last alignment that copies a large range is still requested.
+  bool IsCopyingMuch() const;
   Task<> Merge(range::RangeReview left, Report right, std::string reason);
   // Returns the verdict on a merge with a neighbour that is empty, idle and old.
   range::MergeVerdict BestCaseVerdict(const range::RangeReview& review) const;
@@ -94,10 +101,14 @@ class Autopilot : public FrontPart {
   RangeSplitter* const splitter_;
   RangeMerger* const merger_;
   HeadroomWatch* const headroom_;
+  ClusterVersion* const version_;
+  DirectoryFollower* const directory_;
+  Wakeup merged_{scheduler_};
   std::set<uint64_t> splitting_;  // The ids of the ranges that are being split.
   std::set<uint64_t> merging_;    // The left ranges that are merging or asking their neighbour.
   std::map<uint64_t, Failures> failures_;  // The key is the id of the left range.
   ColocationRequests colocations_;
+  uint64_t copying_for_ = 0;  // The left range of the last alignment that copies a large range.
   Instant moves_began_ = Instant::min();
   Instant moves_felt_until_ = Instant::min();
 };

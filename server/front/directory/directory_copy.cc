@@ -35,6 +35,7 @@ void DirectoryCopy::Apply(const storage::v1::MetaQueryResult& changes) {
   for (const uint64_t id : changes.gone_range_ids()) {
     if (ranges_.erase(id) > 0) page.add_gone_range_ids(id);
     marked_.erase(id);
+    Uncount(id);
   }
   for (const type::v1::RangeDescriptor& range : changes.ranges()) {
     marked_.erase(range.range_id());
@@ -43,6 +44,11 @@ void DirectoryCopy::Apply(const storage::v1::MetaQueryResult& changes) {
     std::string& known = ranges_[range.range_id()];
     if (known == encoded) continue;
     known = std::move(encoded);
+    Uncount(range.range_id());
+    if (!range.vacant() && !range.dropped()) {
+      counted_in_[range.range_id()] = range.collection_id();
+      ++range_counts_[range.collection_id()];
+    }
     auto* route = page.add_routes();
     *route->mutable_range() = range;
     route->set_leader_store_id(leader_of_(range.range_id()));
@@ -83,6 +89,11 @@ void DirectoryCopy::Replace(const Ranges& ranges,
   }
   Apply(changes);
   loaded_ = true;
+}
+
+void DirectoryCopy::Uncount(uint64_t range_id) {
+  const auto counted = counted_in_.extract(range_id);
+  if (counted && --range_counts_[counted.mapped()] == 0) range_counts_.erase(counted.mapped());
 }
 
 void DirectoryCopy::AddDelta(absl::Cord page) {

@@ -52,6 +52,8 @@ class DirectoryCopy {
   uint64_t version() const { return version_; }
   size_t RangeCount() const { return ranges_.size(); }
   const std::map<uint64_t, std::string>& encoded_ranges() const { return ranges_; }
+  // Returns the number of ranges by the id of their collection, without vacant and dropped ones.
+  const std::map<uint64_t, uint64_t>& range_counts() const { return range_counts_; }
   // Returns the ranges that are lost or fenced.
   const Ranges& marked_ranges() const { return marked_; }
 
@@ -65,12 +67,15 @@ class DirectoryCopy {
 
  private:
   void AddDelta(absl::Cord page);
+  void Uncount(uint64_t range_id);
 
   const std::function<uint64_t(uint64_t)> leader_of_;
   bool loaded_ = false;
   uint64_t version_ = 0;
   std::map<uint64_t, std::string> ranges_;  // Maps ids to encoded descriptors.
   Ranges marked_;
+  std::map<uint64_t, uint64_t> counted_in_;  // Maps the ids of ranges to those of collections.
+  std::map<uint64_t, uint64_t> range_counts_;
   std::map<uint64_t, type::v1::StoreDescriptor> stores_;
   std::deque<absl::Cord> deltas_;  // The last one leads to version_.
   size_t delta_bytes_ = 0;

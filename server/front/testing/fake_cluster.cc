@@ -121,6 +121,7 @@ struct FakeCluster::Node final : StorePort, PeerPort, StoresPort {
                                                bool* more) override {
     std::vector<range::RangeReview> led;
     size_t splits = 0;
+    cluster->review_options[id] = options;
     *more = false;
     for (const auto& [range_id, range] : cluster->ranges_) {
       if (cluster->Leader(range_id) != id || range_id <= reviewed_last) continue;
@@ -187,11 +188,10 @@ struct FakeCluster::Node final : StorePort, PeerPort, StoresPort {
 
   // Returns the review that the test has set for the range, or an empty one.
   range::RangeReview Review(const RangeDescriptor& range) const {
-    const auto said = cluster->reviews.find(range.range_id());
-    range::RangeReview review =
-        said == cluster->reviews.end() ? range::RangeReview() : said->second;
+    const uint64_t key = range.range_id();
+    auto review = cluster->reviews.contains(key) ? cluster->reviews.at(key) : range::RangeReview();
     review.descriptor = range;
-    review.load.set_range_id(range.range_id());
+    review.load.set_range_id(key);
     return review;
   }
 

@@ -143,6 +143,8 @@ class FakeCluster {
 
   // The load that each range's leader reports, by range id. The descriptor is filled in.
   std::map<uint64_t, range::RangeReview> reviews;
+  // Records the last call of StorePort::ReviewRanges, by store id.
+  std::map<uint64_t, range::ReviewOptions> review_options;
   // Records the calls of StorePort::CarryLoad, by range id.
   std::map<uint64_t, type::v1::RangeLoad> carried;
   int handovers_to_refuse = 0;  // This many of the next lease transfers are refused.

@@ -58,6 +58,7 @@ AutopilotOptions AutopilotOptionsOf(const Flags& flags) {
 range::SplitRules SplitRulesOf(const Flags& flags) {
   range::SplitRules rules;
   rules.size_bytes = flags.split_size_bytes;
+  rules.size_max_bytes = flags.split_size_max_bytes;
   rules.small_size_bytes = flags.split_small_size_bytes;
   rules.series = flags.split_series;
   rules.requests_per_second = flags.split_requests_per_second;

@@ -515,10 +515,13 @@ std::vector<Flag> SplitFlags() {
   constexpr uint64_t kMost = uint64_t{1} << 42;
   return {
       Number("split-size-bytes", "BYTES", &Flags::split_size_bytes, 1 << 10, kMost,
-             "A range splits when it grows beyond this size, and takes no more data at twice the "
-             "size. Ranges of logs and objects grow four times as large. A collection can override "
-             "this threshold, and also those for requests, processor time, and bytes read and "
-             "written."),
+             "A range of keys splits when it grows beyond this size times its collection's ranges "
+             "per store, and takes no more data at twice that. Ranges of logs, objects and time "
+             "series split at four times this size. A collection can set a fixed threshold "
+             "instead, and also those for requests, processor time, and bytes read and written."),
+      Number(
+          "split-size-max-bytes", "BYTES", &Flags::split_size_max_bytes, 0, kMost,
+          "The threshold of --split-size-bytes grows up to this size. With 0, it does not grow."),
       Number("split-requests-per-second", "COUNT", &Flags::split_requests_per_second, 0, kMost,
              "A range splits when it serves more reads and writes a second than this. 0 disables "
              "the threshold."),

@@ -139,6 +139,7 @@ struct Flags {
 
   // When ranges split; see range/load/split_rules.h.
   uint64_t split_size_bytes = 256 << 20;
+  uint64_t split_size_max_bytes = uint64_t{8} << 30;
   uint64_t split_small_size_bytes = 0;
   uint64_t split_series = 100'000;
   uint64_t split_requests_per_second = 0;
