@@ -76,6 +76,7 @@ constexpr OperationRow kRows[] = {
      {kWrite, kOfClients, kOfItems, kRevisable, kSmallRows, kTombstones}},
     {Operation::kRollUp, Family::kTimeseries, {kWrite, kOfClients, kOfItems}},
     {Operation::kDeleteSeries, Family::kTimeseries, {kWrite, kOfClients, kOfItems, kTombstones}},
+    {Operation::kClaimLabels, Family::kTimeseries, {kWrite, kOfClients, kOfItems, kSmallRows}},
     {Operation::kJournalRead, Family::kTimeseries, {kOfClients, kOfItems, kManyRows}},
     {Operation::kJournalAppend, Family::kTimeseries, {kWrite, kOfClients, kOfItems, kSmallRows}},
     {Operation::kJournalUpkeep, Family::kTimeseries, {kWrite, kOfClients, kOfItems}},

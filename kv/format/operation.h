@@ -58,6 +58,7 @@ enum class Operation : uint8_t {
   kRecord = 64,
   kRollUp = 65,
   kDeleteSeries = 66,
+  kClaimLabels = 70,
   // These belong to kv/timeseries/journal.
   kJournalRead = 67,
   kJournalAppend = 68,

@@ -166,8 +166,9 @@ class JournalReading {
 
   absl::Status ListLanes() {
     const uint64_t id = scope_.collection_id;
+    const std::string last = LaneStart(kLanesMax);
     const std::string end =
-        DataKey(id, scope_.end.empty() ? LaneStart(kLanesMax) : std::string(scope_.end));
+        DataKey(id, scope_.end.empty() ? last : std::min(last, std::string(scope_.end)));
     const auto start_of = [&](uint32_t lane) {
       return DataKey(id, std::max(LaneStart(lane), std::string(scope_.start)));
     };

@@ -19,6 +19,7 @@
 #include "kv/timeseries/journal_read.h"
 #include "kv/timeseries/journal_rows.h"
 #include "kv/timeseries/label_index.h"
+#include "kv/timeseries/label_lease.h"
 #include "kv/timeseries/series_commands.h"
 #include "kv/timeseries/series_counts.h"
 #include "kv/timeseries/series_page.h"
@@ -43,6 +44,8 @@ class Type final : public CollectionType {
         return ApplyRecord(scope, command, batch);
       case Operation::kDeleteSeries:
         return ApplyDeleteSeries(scope, command, batch);
+      case Operation::kClaimLabels:
+        return ApplyClaimLabels(scope, command, batch);
       case Operation::kJournalAppend:
         return ApplyJournalAppend(scope, command, batch);
       case Operation::kJournalUpkeep:
@@ -82,7 +85,8 @@ class Type final : public CollectionType {
   }
 
   Growth GrowthOf(Operation operation, const absl::Cord& body) const override {
-    if (operation == Operation::kJournalAppend) return Growth::kRows;
+    if (operation == Operation::kJournalAppend || operation == Operation::kClaimLabels)
+      return Growth::kRows;
     if (operation != Operation::kRecord) return Growth::kNone;
     storage::v1::RecordCommand record;
     if (!record.ParseFromString(std::string(body))) return Growth::kRows;

@@ -174,6 +174,20 @@ void FallingTotals(ClusterOptions* cluster, sim::collections::LoadOptions* load,
   load->settings = {{"senders.hosts", 1}, {"senders.forks", 2}, {"senders.set_backs", 2}};
 }
 
+// Gateways give senders differing labels, whose leases are short.
+void ShortLabelLeases(ClusterOptions* cluster, sim::collections::LoadOptions* load,
+                      FaultPlan* plan) {
+  Only("senders", cluster, load, plan);
+  cluster->front.timeseries.label_lease_ms = 20;
+  load->settings = {{"senders.hosts", 1}, {"senders.renames", 10}, {"senders.deletions", 0}};
+}
+
+void LongLabelLeases(ClusterOptions* cluster, sim::collections::LoadOptions* load,
+                     FaultPlan* plan) {
+  ShortLabelLeases(cluster, load, plan);
+  cluster->front.timeseries.label_lease_ms = 3'600'000;
+}
+
 // The cluster version rises under running senders, and older commands come late.
 void SenderUpgrades(ClusterOptions* cluster, sim::collections::LoadOptions* load, FaultPlan* plan) {
   Only("senders", cluster, load, plan);
@@ -342,6 +356,8 @@ constexpr CollectionFocus kCollectionFocuses[] = {
     {"poison", Poison},
     {"roll-ups", RollUps},
     {"senders", Senders},
+    {"short-label-leases", ShortLabelLeases},
+    {"long-label-leases", LongLabelLeases},
     {"falls", FallingTotals},
     {"sender-upgrades", SenderUpgrades},
     {"late-points", LatePoints},

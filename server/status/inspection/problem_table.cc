@@ -407,9 +407,9 @@ constexpr ProblemKind kProblemTable[] = {
      "resources](../reference/time-series.md#running-totals) at once, and each resource counts. "
      "Nodes compare only a sample of their senders.",
      {GeneralAdvice(
-         "If gateways add the attribute that differs, drop it there, or let the sender send "
-         "deltas. If the senders really are several, their sum is right: give each its own "
-         "service.instance.id. This report goes 10 minutes after the cause.")}},
+         "Give each sender its own service.instance.id. If gateways add the attribute that "
+         "differs, you can also drop it there, or let the sender send deltas. If the senders "
+         "really are several, their sum is right. This report goes 10 minutes after the cause.")}},
     {"async-writes-lost",
      ProblemKind::kWarning,
      "Writes that a store had [acknowledged alone](../guide/async.md#what-is-counted) are gone, or "

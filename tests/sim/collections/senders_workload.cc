@@ -49,6 +49,7 @@ constexpr char kRestarted[] = "senders: a series got points of several processes
 constexpr char kOvertaken[] = "senders: a point came after a newer one";
 constexpr char kSentAgain[] = "senders: a point was acknowledged again";
 constexpr char kRenamed[] = "senders: a Collector changed the resource of a point";
+constexpr char kRelabelled[] = "senders: a gateway changed a label of a point";
 constexpr char kTwins[] = "senders: two processes had one start time";
 constexpr char kForked[] = "senders: a fork repeated an earlier total";
 constexpr char kSetBack[] = "senders: a clock was set back";
@@ -64,11 +65,16 @@ struct Process {
   bool is_twin = false;     // It has another's start, and an attribute that is no label.
   bool is_renamed = false;  // It has an instance id, and a Collector changes some of its resources.
   bool began_before_upgrade = false;
-  bool may_fall = false;  // It has forked, or its clock was set back.
+  bool may_fall = false;           // It has forked, or its clock was set back.
+  bool may_change_series = false;  // Gateways change a label, and its leases are short.
   uint64_t lag_ms = 0;
 
-  // It does if its last resource before an upgrade is not its first one after.
-  bool may_get_baseline() const { return is_renamed && began_before_upgrade; }
+  bool has_gateways() const { return is_renamed && !began_before_upgrade; }
+  // It does if its last resource before an upgrade is not its first one after, or if only one of
+  // two series gets the point between their terms.
+  bool may_get_baseline() const {
+    return (is_renamed && began_before_upgrade) || may_change_series;
+  }
 };
 
 struct SentPoint {
@@ -141,7 +147,7 @@ void AddToExport(const SentPoint& sent, bool is_renamed,
   describe("telemetry.sdk.name");
   if (sent.process->is_renamed) describe("service.instance.id");
   if (sent.process->is_twin) describe("container.id");
-  if (is_renamed) describe("os.type");
+  if (is_renamed) describe(sent.process->has_gateways() ? "host.name" : "os.type");
   otlp::Metric* const metric = resource->add_scope_metrics()->add_metrics();
   metric->set_name(kMetricNames[sent.instrument]);
   if (sent.instrument == kExplicit) return AddExplicitPoint(sent, metric->mutable_histogram());
@@ -199,7 +205,8 @@ class Senders final : public Workload {
         renames_(stage->Setting("senders.renames", 0, 5)),
         twins_(stage->Setting("senders.twins", 0, 5)),
         forks_(stage->Setting("senders.forks", 0, 3)),
-        set_backs_(stage->Setting("senders.set_backs", 0, 3)) {}
+        set_backs_(stage->Setting("senders.set_backs", 0, 3)),
+        has_short_leases_(stage->cluster.options().front.timeseries.label_lease_ms < 1000) {}
 
   void Prepare() override {
     type::v1::CollectionOptions options;
@@ -298,6 +305,7 @@ class Senders final : public Workload {
       process.is_twin = true;
     } else {
       process.is_renamed = random_.Between(0, 9) < renames_;
+      process.may_change_series = process.has_gateways() && has_short_leases_;
     }
     return &process;
   }
@@ -330,7 +338,7 @@ class Senders final : public Workload {
     if (is_first) return Add(point);
     // The times of a stream ascend, and so do those of the gauges and samples of a host.
     point.time_ms = std::max(point.time_ms, points_[newest].time_ms + 1);
-    if (MayFall(instrument, set_backs_)) {
+    if (!point.process->may_change_series && MayFall(instrument, set_backs_)) {
       stage_->Hit(kSetBack);
       const uint64_t step_ms = random_.Below(600);
       point.time_ms = points_[newest].time_ms - step_ms;
@@ -353,7 +361,7 @@ class Senders final : public Workload {
 
   bool MayBeRefused(size_t point) const {
     const Process& process = *points_[point].process;
-    return process.may_fall || process.began_before_upgrade;
+    return process.may_fall || process.began_before_upgrade || process.may_change_series;
   }
 
   // Tells `answered` whether the answer is final. The limit of series may refuse points, and so may
@@ -365,7 +373,7 @@ class Senders final : public Workload {
     for (const size_t index : chosen) {
       const SentPoint& point = points_[index];
       const bool is_renamed = point.process->is_renamed && random_.Chance(0.5);
-      if (is_renamed) stage_->Hit(kRenamed);
+      if (is_renamed) stage_->Hit(point.process->has_gateways() ? kRelabelled : kRenamed);
       has_samples ? AddToWrite(point, &write) : AddToExport(point, is_renamed, &request);
       const auto overtakes = [&point](const SentPoint& other) {
         return other.acknowledged && other.process == point.process && other.values > point.values;
@@ -393,7 +401,8 @@ class Senders final : public Workload {
     if (absl::StrContains(refusal, "forked") && any_has(&Process::may_fall))
       return stage_->Hit(kFallRefused);
     const bool may_be_left_out = values_[points_[chosen[0]].instrument].has_deletions() ||
-                                 any_has(&Process::began_before_upgrade);
+                                 any_has(&Process::began_before_upgrade) ||
+                                 any_has(&Process::may_change_series);
     if (!may_be_left_out || !absl::StrContains(refusal, "are deleted"))
       stage_->Violate("Errors", refusal);
   }
@@ -542,6 +551,7 @@ class Senders final : public Workload {
   const int64_t twins_;      // This many tenths of the processes have the start of another.
   const int64_t forks_;      // This many tenths of the totals come from an idle fork.
   const int64_t set_backs_;  // A clock is set back before so many tenths of the totals.
+  const bool has_short_leases_;
   std::array<Instrument, 2> instruments_{};
   uint64_t moment_ = 0;
   std::array<SentValues, kInstruments> values_;
@@ -558,8 +568,8 @@ class Senders final : public Workload {
 WorkloadKind SendersWorkload() {
   WorkloadKind kind{
       "senders",
-      {kRestarted, kOvertaken, kSentAgain, kRenamed, kTwins, kForked, kSetBack, kFallRefused,
-       kUpgraded, kSeriesDeleted, kTotalRead, kSamplesRead, kNativesRead}};
+      {kRestarted, kOvertaken, kSentAgain, kRenamed, kRelabelled, kTwins, kForked, kSetBack,
+       kFallRefused, kUpgraded, kSeriesDeleted, kTotalRead, kSamplesRead, kNativesRead}};
   kind.make = [](Stage* stage) -> std::unique_ptr<Workload> {
     return std::make_unique<Senders>(stage);
   };

@@ -431,6 +431,7 @@ WorkloadKind TimeseriesWorkload() {
     if (random->Chance(0.6)) options.page_steps = random->Chance(0.4) ? 1 : 17 + random->Below(60);
     if (random->Chance(0.4)) options.roll_up_rows = 1 + random->Below(6);
     if (random->Chance(0.15)) options.metric_series_max = 1 + random->Below(4);
+    options.label_lease_ms = random->Chance(0.5) ? random->Between(1, 200) : 3'600'000;
   };
   kind.make = [](Stage* stage) -> std::unique_ptr<Workload> {
     return std::make_unique<Timeseries>(stage);

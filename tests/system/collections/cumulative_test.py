@@ -268,35 +268,67 @@ class CumulativeTest(collections.ClusterCase):
         until(lambda: self.refusals(node=1), "the baseline")
         self.assertEqual(self.refusals(1, "metrics-doubled"), [])
 
-    def test_a_new_label_of_an_instance_repeats_nothing_even_if_it_is_young(self):
-        self.create()
-        self.send_minutes(12, lambda minute: {**INSTANCE, "k8s.pod.name": "p" * (minute > 3)},
-                          node=lambda minute: minute % 3)
-        self.assertEqual(self.counted(), 60 * 11)
+    def by_label(self, label):
+        return {one.labels.get(label, ""): one.histogram.sum
+                for one in self.points("orders", group_by=[label])}
 
-    def test_gateways_that_take_turns_count_an_instance_once(self):
-        self.create()
-        self.send_minutes(12, lambda minute: {**INSTANCE, "host.name": f"gateway-{minute % 2}"})
-        self.assertEqual(self.counted(), 60 * 12)
+    def test_a_new_label_of_an_instance_loses_and_repeats_nothing(self):
+        for named, expected in (1, {"": 180, "p": 1020}), (6, {"": 780, "p": 420}):
+            with self.subTest(named):
+                self.name = f"named-{named}"
+                self.create()
+                self.send_minutes(20, lambda at: {**INSTANCE, "k8s.pod.name": "p" * (at > named)},
+                                  node=lambda minute: minute % 3)
+                self.assertEqual(self.by_label("k8s.pod.name"), expected)
+                self.assertEqual(self.refusals(node=1), [])
 
-    def test_gateways_in_any_order_count_an_instance_at_most_once(self):
-        # The last gateway stays alone, so the stream leaves its first series.
-        for order, missing in ("ababbbaabbbba", 0), ("abbbabaab", 2), ("abab" + "b" * 14, 1):
+    def test_gateways_count_an_instance_once_at_any_nodes(self):
+        for order in "ab" * 12, "abbbabaab", "abab" + "b" * 14 + "a" * 14:
             with self.subTest(order):
                 self.name = order
                 self.create()
-                self.send_minutes(len(order), lambda at: {**INSTANCE, "host.name": order[at - 1]})
-                self.assertEqual(self.counted(), 60 * (len(order) - missing))
+                self.send_minutes(len(order), lambda at: {**INSTANCE, "host.name": order[at - 1]},
+                                  node=lambda at: "ab".index(order[at - 1]))
+                self.assertEqual(self.counted(), 60 * len(order))
+                self.assertEqual(self.refusals(1, "metrics-doubled"), [])
 
-    def test_a_late_export_at_a_return_to_a_gateway_repeats_nothing(self):
+    def test_exports_count_once_through_other_gateways_after_a_restart(self):
         self.create()
         start = int(time.time()) - 2 * HOUR
-        for minute in *range(1, 9), 10:
-            host = {**INSTANCE, "host.name": "b" if 1 < minute < 9 else "a"}
-            self.send(self.counter(start, [start + 60 * minute], host))
-        late = self.offer(self.counter(start, [start + 60 * 9], host))
-        self.assertEqual(late.code, "INVALID_ARGUMENT")
-        self.assertEqual(self.counted(), 60 * 7)  # Minutes 2 and 10 are baselines.
+        for host, minutes in ("a", range(1, 13)), ("b", (10, 11, 12, 40)), ("a", (40, 20, 2, 70)):
+            for minute in minutes:
+                self.send(self.counter(start, [start + 60 * minute],
+                                       {**INSTANCE, "host.name": host}))
+            self.cluster.restart([0])
+        self.assertEqual(self.by_label("host.name"), {"a": 60 * 40, "b": 60 * 30})
+
+    def test_an_instance_that_restarts_elsewhere_has_its_new_labels_at_once(self):
+        self.create()
+        start = int(time.time()) - 2 * HOUR
+        self.send(self.counter(start, [start + 60, start + 600], {**INSTANCE, "host.name": "a"}))
+        self.send(self.counter(start + 610, [start + 620], {**INSTANCE, "host.name": "b"}))
+        self.assertEqual(self.by_label("host.name"), {"a": 600, "b": 10})
+
+    def test_a_stream_that_begins_after_a_change_of_labels_counts_in_full(self):
+        self.create()
+        start = int(time.time()) - 2 * HOUR
+        for minute in range(1, 9):
+            described = {**INSTANCE, "k8s.pod.name": "p" * (minute > 1)}
+            self.send(*(self.counter(start, [start + 60 * minute], described, code=str(first))
+                        for first in (1, 2, 3, 4, 7) if minute >= first))
+        self.assertEqual(self.by_label("code"), dict.fromkeys("12347", 480))
+
+    def test_a_restored_stream_does_not_go_on_in_a_series_that_it_has_left(self):
+        self.create()
+        start = int(time.time()) - 2 * HOUR
+        for minute, host in (1, "a"), (10, "b"), (20, "b"), (21, "a"), (22, "a"):
+            if minute == 21:
+                folder = pathlib.Path(self.cluster.folder, self.name)
+                self.cluster.rasputin("backup", folder, "--collection", self.name)
+                self.name += "-copy"
+                self.cluster.rasputin("restore", folder, "--into", self.name)
+            self.send(self.counter(start, [start + 60 * minute], {**INSTANCE, "host.name": host}))
+        self.assertEqual(self.counted(), 60 * 21)  # The first point in the copy is a baseline.
 
     def test_doctor_names_the_attribute_of_gateways_that_send_to_different_nodes(self):
         self.cluster.restart(range(3))  # The sample of senders then has room.

@@ -26,25 +26,23 @@ class Point(NamedTuple):
     def is_of_sdk(self) -> bool:
         return "telemetry.sdk.name" in dict(self.resource) and not self.is_scraped
 
+    def is_of_instance(self) -> bool:
+        return self.is_of_sdk() and self.start > 0 and "service.instance.id" in dict(self.resource)
+
     def stream(self) -> tuple[object, ...]:
         """A stream is what its sender declares."""
         resource = self.resource
-        if self.is_of_sdk() and self.start and "service.instance.id" in dict(resource):
+        if self.is_of_instance():
             resource = frozenset(one for one in resource if one[0] in IDENTITY)
         return resource, self.metric, self.status, self.start
-
-    def label(self) -> str:
-        return dict(self.resource).get(LABEL, "")
 
 
 def falls(before: Total, total: Total) -> bool:
     return any(new < old for old, new in zip(before, total))
 
 
-def counts_in_full(point: Point, exports: list[list[Point]], first_label: str) -> bool:
+def counts_in_full(point: Point, exports: list[list[Point]]) -> bool:
     """Judges a first total by the earlier exports of its resource and metric."""
-    if point.label() != first_label:
-        return False  # Its stream has begun in another series.
     age = abs(point.time - point.start)
     if not point.start or point.is_scraped:
         return age <= 5 * MINUTE
@@ -60,7 +58,7 @@ def counts_in_full(point: Point, exports: list[list[Point]], first_label: str) -
 
 @dataclasses.dataclass
 class Chain:
-    """The totals of one stream in one series."""
+    """The totals of one stream."""
 
     totals: dict[int, Total] = dataclasses.field(default_factory=dict)  # By their times.
     in_full: set[int] = dataclasses.field(default_factory=set)  # As the first, these would count.

@@ -2,7 +2,6 @@
 """Compares the sums of random senders with totals_model.py. RASPUTIN_SEED chooses other senders."""
 
 import collections
-import itertools
 import os
 import pathlib
 import random
@@ -44,6 +43,11 @@ def exports_of(draw, name, habit):
     start = now - draw.choice((1, 1, 1, 4, 20, 55, 2000)) * MINUTE if draw.random() < 0.85 else 0
     workers = [[draw.randrange(50) for _ in VALUES]]
     turn, added = draw.randrange(2, EXPORTS // 2), draw.choice(("os.type", model.LABEL))
+    if habit == "labels":
+        resource.update({"telemetry.sdk.name": "opentelemetry", "service.instance.id": "1"})
+        is_scraped, start, gateways = False, start or now, draw.choice(("ab", "aaab", "abcdef"))
+    elif "service.instance.id" in resource:
+        added = "os.type"  # With another label, its first point after a restore is a baseline.
     for number in range(EXPORTS):
         if habit != "coarse" or draw.random() < 0.6:
             is_outage = draw.random() < 0.08
@@ -64,6 +68,8 @@ def exports_of(draw, name, habit):
             more = {added: "a"}
         if habit == "gateways":
             more = {"os.type": draw.choice("ab")}
+        if habit == "labels":
+            more = {model.LABEL: draw.choice(gateways)}
         if habit == "twins":
             more = {"process.pid": str(worker)}
         point = Point(frozenset({**resource, **more}.items()), is_scraped, prefix, "200", start,
@@ -116,15 +122,14 @@ class TotalsModelTest(ClusterCase):
     maxDiff = None
 
     def setUp(self):
-        self.name = "totals"
+        self.name = self._testMethodName
         self.cluster.rasputin("collection", "create", self.name, "--type", "timeseries",
                               "--levels", "10s:0:1,2m:0:1,20m:0:2")
         self.chains = collections.defaultdict(model.Chain)
         self.exports = collections.defaultdict(list)
-        self.first_labels = {}
         self.is_thinned = False
 
-    def send(self, exports, kind):
+    def send(self, exports, kind, node=0):
         """Gives one request to the model and to the cluster."""
         exports = [[one._replace(metric=one.metric + kind,
                                  total=(sum(one.total),) if kind == "sum" else one.total)
@@ -132,17 +137,15 @@ class TotalsModelTest(ClusterCase):
         if kind != "sum" and self.is_thinned:
             # A total can get the next nanosecond only while its own time is stored.
             exports = [one for one in exports if "coarse" not in sender_of(one[0].resource)]
-        for one in itertools.chain(*exports):
-            self.first_labels.setdefault(one.stream(), one.label())
         refused = 0
         for export in sorted(exports, key=lambda export: export[0].time):
             earlier = self.exports[export[0].resource, export[0].metric]
             for one in export:
-                in_full = model.counts_in_full(one, earlier, self.first_labels[one.stream()])
-                refused += not self.chains[(*one.stream(), one.label())].offer(one, in_full)
+                in_full = model.counts_in_full(one, earlier)
+                refused += not self.chains[one.stream()].offer(one, in_full)
             earlier.append(export)
         # Only a node that gets a sender's exports can see a stream begin.
-        answer = self.cluster.callers[0].call(
+        answer = self.cluster.callers[node].call(
             EXPORT, headers=[("rasputin-collection", self.name)],
             resource_metrics=[encode(export, kind) for export in exports])
         self.assertEqual(answer.code, "OK", answer.message)
@@ -185,7 +188,6 @@ class TotalsModelTest(ClusterCase):
         self.name += "-copy"
         self.cluster.rasputin("restore", folder, "--into", self.name)
         self.exports.clear()
-        self.first_labels.clear()
         for chain in self.chains.values():
             chain.fall = []
 
@@ -206,6 +208,20 @@ class TotalsModelTest(ClusterCase):
             for kind in KINDS:
                 self.send(exports, kind)
         self.assertTrue(any(chain.baselines for chain in self.chains.values()), "no fall lasted")
+
+    def test_instances_behind_random_gateways_are_exact(self):
+        draw = random.Random(SEED)
+        rounds = [[] for _ in range(ROUNDS)]
+        for number in range(SENDERS):
+            exports = list(exports_of(draw, f"labels-{number}", "labels"))
+            rounds[0].append(exports[0])
+            for arrival, export in deliveries_of(draw, exports, is_punctual=False):
+                rounds[arrival].append(export)
+        for number, exports in enumerate(rounds):
+            if number == ROUNDS // 2:
+                self.roll_up("10s:10s:1,2m:0:1,20m:0:2", 1)
+            for kind in KINDS:
+                self.send(exports, kind, node=draw.randrange(len(self.cluster.callers)))
 
 
 if __name__ == "__main__":

@@ -143,7 +143,13 @@ class Ingestion::Job {
   // Each turn reads one portion, so that other calls do not wait long.
   Task<> DeliverAll() {
     while (!source_->AtEnd() && IsWanted()) {
-      Ship(source_->Next());
+      CellPortion portion = source_->Next();
+      FollowStreams(&portion);
+      if (!portion.labels.empty() &&
+          owner_->version_->in_force() >= range::kDeclaredStreamsVersion) {
+        if (!co_await FollowLeases(&portion)) break;
+      }
+      Ship(std::move(portion));
       if (source_->AtEnd()) break;
       co_await deliveries_.AwaitAtMost(kPortionsInFlight - 1);
       co_await owner_->Sleep(Duration(1));
@@ -163,14 +169,32 @@ class Ingestion::Job {
         collection_.id() + (collection_.options().resource_attributes_changed_ms() << 20);
     for (const SdkExport& sent : portion->exports)
       owner_->senders_.Add(at, target, collection_, sent);
-    if (owner_->version_->in_force() >= range::kDeclaredStreamsVersion)
-      owner_->homes_.Lead(at, target, portion);
     owner_->births_.Judge(at, target, portion);
+  }
+
+  Task<bool> FollowLeases(CellPortion* portion) {
+    auto ends = co_await owner_->leases_.Lead(collection_.id(), source_.get(), portion,
+                                              owner_->now().boot, deadline_);
+    if (!ends.ok()) {
+      Fail(ends);
+    } else if (!ends->empty()) {
+      deliveries_.Spawn(EndTerms(std::move(*ends)));
+    }
+    co_return ends.ok();
+  }
+
+  // These cells repeat points of the portion, so they are neither counted nor refused again.
+  Task<> EndTerms(std::vector<storage::v1::RecordedCell> cells) {
+    Shipment shipment;
+    shipment.cells = std::move(cells);
+    shipment.is_idempotent = true;
+    const Delivered delivered =
+        co_await owner_->sender_->Deliver(collection_, std::move(shipment), deadline_);
+    if (!delivered.response.ok()) Fail(delivered.response);
   }
 
   void Ship(CellPortion portion) {
     for (const RefusedPoints& refused : portion.refused) Refuse(refused);
-    FollowStreams(&portion);
     if (!portion.samples.empty()) deliveries_.Spawn(Append(std::move(portion.samples)));
     if (portion.cells.empty()) return;
     if (id_.has_value()) {
@@ -242,7 +266,7 @@ class Ingestion::Job {
         "sender the resource attribute ",
         kCountFirstTotals, "=true");
     for (const StartedPoint& point : portion.started) {
-      if (!delivered.baselines[point.cell]) continue;
+      if (!delivered.baselines[point.cell] || point.is_carried_over) continue;
       const std::string& series = delivered.cells[point.cell].series();
       const std::string& reason = point.proof == StartedPoint::Proof::kNone ? certain : likely;
       owner_->refusals_.Add(owner_->now().boot, name_, address_,

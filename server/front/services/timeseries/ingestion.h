@@ -16,10 +16,10 @@
 #include "server/front/services/timeseries/cell_source.h"
 #include "server/front/services/timeseries/delivery.h"
 #include "server/front/services/timeseries/journal_writer.h"
+#include "server/front/services/timeseries/label_leases.h"
 #include "server/front/services/timeseries/refusal_tally.h"
 #include "server/front/services/timeseries/sender_sample.h"
 #include "server/front/services/timeseries/stream_births.h"
-#include "server/front/services/timeseries/stream_homes.h"
 
 namespace rasputin::server {
 
@@ -36,6 +36,7 @@ class Ingestion : public FrontPart {
         calls_(calls),
         items_(items),
         sender_(sender),
+        leases_(options, dispatcher),
         journal_(parts, options, store, counters, dispatcher) {}
 
   // Serves and finishes a call whose request is that of server/front/ports/otlp_envelope.h. If the
@@ -61,7 +62,7 @@ class Ingestion : public FrontPart {
   RefusalTally refusals_;
   BypassTally bypasses_;
   StreamBirths births_;
-  StreamHomes homes_;
+  LabelLeases leases_;
   SenderSample senders_;
   JournalWriter journal_;
 };

@@ -1,0 +1,134 @@
+// See label_lease.h.
+
+#include "kv/timeseries/label_lease.h"
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "absl/strings/cord.h"
+#include "absl/strings/string_view.h"
+#include "kv/format/item_key.h"
+#include "kv/format/key.h"
+#include "kv/timeseries/series_rows.h"
+#include "rasputin/storage/v1/timeseries.pb.h"
+
+namespace rasputin::kv {
+namespace {
+
+using storage::v1::ClaimLabelsCommand;
+using storage::v1::LabelLease;
+
+// These rows lie behind the lanes of the journal.
+constexpr absl::string_view kLabelLeasesStart = "\xfe\x7f";
+constexpr absl::string_view kLabelLeasesEnd = "\xfe\x80";
+constexpr int kLabelTermsMax = 8;
+constexpr uint64_t kLabelLeaseKeptMs = uint64_t{24} * 3600 * 1000;
+constexpr size_t kClaimedBytesMax = 1 << 20;
+
+// Returns whether the lease has changed.
+bool GrantLabels(const ClaimLabelsCommand::Claim& claim, const LabelLease::Term& labels,
+                 LabelLease* lease) {
+  if (lease->terms().empty()) {
+    *lease->add_terms() = labels;
+  } else if (lease->terms().rbegin()->labels_hash() != labels.labels_hash()) {
+    if (claim.last_ns() <= lease->until_ns()) return false;
+    LabelLease::Term& term = *lease->add_terms() = labels;
+    term.set_from_ns(claim.first_ns() > lease->until_ns() ? claim.first_ns() : claim.last_ns());
+    if (lease->terms_size() > kLabelTermsMax) lease->mutable_terms()->DeleteSubrange(0, 1);
+  }
+  if (claim.until_ns() <= lease->until_ns()) return false;
+  lease->set_until_ns(claim.until_ns());
+  return true;
+}
+
+absl::Status LoadLabelLease(const RangeScope& scope, absl::string_view key,
+                            const IndexedBatch& batch, LabelLease* lease) {
+  const auto row = batch.Get(DataKey(scope.collection_id, key));
+  if (!row.ok() || !row->has_value()) return row.status();
+  RowView view;
+  if (absl::Status status = DecodeRow(**row, &view); !status.ok()) return status;
+  return lease->ParseFromArray(view.payload.data(), static_cast<int>(view.payload.size()))
+             ? absl::OkStatus()
+             : DamagedSeriesRow();
+}
+
+// Looks at some rows from `key` on. Keys are hashes, so these are a random sample.
+absl::Status DropIdleLeases(const RangeScope& scope, absl::string_view key, size_t rows,
+                            uint64_t now_ms, IndexedBatch* batch) {
+  const absl::string_view end =
+      scope.end.empty() ? kLabelLeasesEnd : std::min(scope.end, kLabelLeasesEnd);
+  std::vector<std::string> idle;
+  absl::Status damage;
+  const absl::Status status =
+      batch->ForEachWhile(DataKey(scope.collection_id, key), DataKey(scope.collection_id, end),
+                          [&](absl::string_view found, absl::string_view row) {
+                            RowView view;
+                            damage = DecodeRow(row, &view);
+                            if (damage.ok() && (view.version >> 16) + kLabelLeaseKeptMs < now_ms)
+                              idle.emplace_back(found);
+                            return damage.ok() && --rows > 0;
+                          });
+  for (std::string& one : idle) batch->Delete(std::move(one));
+  return status.ok() ? damage : status;
+}
+
+bool IsSound(const ClaimLabelsCommand& command) {
+  return std::ranges::all_of(command.claims(), [&](const ClaimLabelsCommand::Claim& claim) {
+    return claim.labels() < static_cast<uint32_t>(command.labels_size()) &&
+           claim.first_ns() <= claim.last_ns() && claim.last_ns() <= claim.until_ns();
+  });
+}
+
+}  // namespace
+
+// Like a lane, the row looks like a stream of a series without labels, so it is hidden.
+std::string LabelLeaseKey(uint64_t lease) {
+  std::string name(kLabelLeasesStart);
+  AppendFixed64(lease, &name);
+  return CellsEnd(ItemKey(name) + ItemKey(""));
+}
+
+absl::StatusOr<Outcome> ApplyClaimLabels(const RangeScope& scope, const Command& command,
+                                         IndexedBatch* batch) {
+  ClaimLabelsCommand asked;
+  if (!asked.ParseFromString(std::string(command.body)) || !IsSound(asked)) {
+    return Outcome{OutcomeCode::kInvalidArgument,
+                   {},
+                   "a claim of labels is malformed: check that all nodes run the same version"};
+  }
+  storage::v1::ClaimLabelsResult result;
+  std::vector<std::string> created;
+  size_t bytes = 0;
+  for (const ClaimLabelsCommand::Claim& claim : asked.claims()) {
+    std::string key = LabelLeaseKey(claim.lease());
+    if (key < scope.start || (!scope.end.empty() && key >= scope.end) || bytes > kClaimedBytesMax)
+      break;
+    LabelLease& lease = *result.add_leases();
+    if (absl::Status status = LoadLabelLease(scope, key, *batch, &lease); !status.ok())
+      return status;
+    const bool is_new = lease.terms().empty();
+    const LabelLease::Term& labels = asked.labels(static_cast<int>(claim.labels()));
+    if (GrantLabels(claim, labels, &lease))
+      PutHiddenRow(scope, key, command.version, lease.SerializeAsString(), batch);
+    if (is_new) created.push_back(std::move(key));
+    for (LabelLease::Term& term : *lease.mutable_terms()) {
+      if (term.labels_hash() == labels.labels_hash()) term.clear_labels();
+    }
+    bytes += lease.ByteSizeLong();
+  }
+  // For each new row two others are looked at, so at most about half of all rows are idle.
+  if (!created.empty()) {
+    const uint64_t now_ms = command.version >> 16;
+    const absl::Status status =
+        DropIdleLeases(scope, created[now_ms % created.size()], 3 * created.size(), now_ms, batch);
+    if (!status.ok()) return status;
+  }
+  return Outcome{OutcomeCode::kOk, absl::Cord(result.SerializeAsString()), {}};
+}
+
+}  // namespace rasputin::kv
