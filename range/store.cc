@@ -267,6 +267,7 @@ ReplicaContext Store::Impl::MakeContext() {
   context.early = &early;
   context.slice_rows = options.slice_rows;
   context.session_budget = &session_budget;
+  context.read_sets.seed = options.seed ^ context.next_origin_sequence ^ manifest.store_id() << 52;
   context.read_cache = std::make_shared<kv::ReadCache>(options.read_cache_bytes);
   context.verifies_sessions = options.verifies_sessions;
   context.history_yields = options.history_yields;

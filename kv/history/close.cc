@@ -15,6 +15,7 @@
 #include "kv/history/row_reader.h"
 #include "kv/history/window.h"
 #include "kv/history/window_state.h"
+#include "kv/locks/lock_table.h"
 #include "rasputin/storage/v1/history.pb.h"
 
 namespace rasputin::kv {
@@ -184,6 +185,11 @@ absl::StatusOr<Outcome> ApplyClose(const RangeScope& scope, const Command& comma
     window.Save(scope.range_id, batch);
   }
   outcome.response = window.Describe(floor);
+  if (close.await_locks() && (scope.locks == nullptr || !scope.locks->HasWriteLocks())) {
+    storage::v1::CloseResult more;
+    more.set_unchanged_since(std::max<uint64_t>(scope.floor, 1));
+    outcome.response.Append(more.SerializeAsString());
+  }
   return outcome;
 }
 

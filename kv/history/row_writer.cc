@@ -10,6 +10,7 @@
 #include "kv/history/garbage_forecast.h"
 #include "kv/history/window.h"
 #include "kv/history/window_state.h"
+#include "kv/range_state/read_sets.h"
 
 namespace rasputin::kv {
 namespace {
@@ -110,6 +111,7 @@ absl::Status RowWriter::PutRow(absl::string_view key, const RowHeader& header, s
       NoteEnding(scope_, Space::kData, end, horizon_, key.size() + row.size(), batch_);
     }
   }
+  if (scope_.read_sets != nullptr) scope_.read_sets->OnWrite(key);
   batch_->Put(DataKey(scope_.collection_id, key), std::move(row));
   return absl::OkStatus();
 }
@@ -125,6 +127,7 @@ absl::StatusOr<std::optional<OwnedRow>> RowWriter::Delete(absl::string_view key,
 absl::Status RowWriter::Remove(absl::string_view key, uint64_t version) {
   if (absl::Status status = Record(key, version, ""); !status.ok()) return status;
   NoteRemoval();
+  if (scope_.read_sets != nullptr) scope_.read_sets->OnWrite(key);
   batch_->Delete(DataKey(scope_.collection_id, key));
   return absl::OkStatus();
 }

@@ -1,8 +1,9 @@
 // Writes and deletes users' rows for one command. Every such write goes through this class.
 //
 // While the window is open, it moves old values to the history [T-5]. While it is closed, a put
-// reads nothing. It also tells the scope's sink and raises its removal version. It does not look at
-// locks. Keys are user keys. An error means an engine failure or damage [H-18]. Not thread-safe.
+// reads nothing. It also tells the scope's sink and read sets, and raises its removal version. It
+// does not look at locks. Keys are user keys. An error means an engine failure or damage [H-18].
+// Not thread-safe.
 
 #ifndef RASPUTIN_KV_HISTORY_ROW_WRITER_H_
 #define RASPUTIN_KV_HISTORY_ROW_WRITER_H_

@@ -17,6 +17,7 @@ class CollectionType;  // See kv/collection_type.h.
 class EmptySpans;      // See kv/engine/empty_spans.h.
 class LockTable;       // See kv/locks/lock_table.h.
 class ReadCache;       // See kv/range_state/read_cache.h.
+class ReadSets;        // See kv/range_state/read_sets.h.
 class SessionCache;    // See kv/range_state/session_cache.h.
 class Window;          // See kv/history/window.h.
 
@@ -38,6 +39,7 @@ struct RangeScope {
   // If this is not null, each command that deletes a row or writes one that expires raises it to
   // its own version [T-16]. Sweeping an expired row raises it to the row's `expires`.
   uint64_t* removal_version = nullptr;
+  ReadSets* read_sets = nullptr;  // Commands tell it of their writes and locks. It may be null.
   // The type of a collection whose keys are item keys. It is null if they are plain keys.
   const CollectionType* item_type = nullptr;
   // For a read, these are `passes_max` and `empty` of ScanPage.

@@ -239,10 +239,12 @@ bool Judge::Holds(const TxnComparison& comparison) {
 }
 
 // [T-96] Every command raises the floor, also one that only takes a lock.
-bool Judge::IsUnchanged(const storage::v1::TxnUnchanged& since, TxnRow* seen) const {
+bool Judge::IsUnchanged(const storage::v1::TxnUnchanged& since, uint64_t read_set,
+                        TxnRow* seen) const {
   seen->set_expires(EarlierExpiry(seen->expires(), since.expires()));
   if (since.expires() != 0 && since.expires() <= std::max(scope_.floor, scope_.clock)) return false;
-  return batch_ == nullptr && since.range_id() == scope_.range_id && since.floor() == scope_.floor;
+  if (batch_ != nullptr || since.range_id() != scope_.range_id) return false;
+  return since.floor() == scope_.floor || (read_set != 0 && since.read_set() == read_set);
 }
 
 void Judge::InspectOne(const storage::v1::TxnPart& part, const TxnParticipant& participant,
@@ -257,10 +259,10 @@ void Judge::InspectOne(const storage::v1::TxnPart& part, const TxnParticipant& p
     ShowRow(*row, may_show && findings->get_bytes <= part.get_bytes_max() ? shown_max : 0, seen);
   }
   for (const TxnComparison& comparison : participant.comparisons()) {
-    const bool matches = comparison.has_interval()
-                             ? HasContent(participant.key(), comparison.interval(), seen)
-                         : comparison.has_unchanged() ? IsUnchanged(comparison.unchanged(), seen)
-                                                      : Matches(comparison, row);
+    const bool matches =
+        comparison.has_interval()    ? HasContent(participant.key(), comparison.interval(), seen)
+        : comparison.has_unchanged() ? IsUnchanged(comparison.unchanged(), part.read_set(), seen)
+                                     : Matches(comparison, row);
     if (matches != comparison.negated()) continue;
     if (findings->failed != nullptr && findings->failed->position() <= comparison.position())
       continue;

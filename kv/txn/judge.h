@@ -84,7 +84,8 @@ class Judge {
   // Notes the highest version and the first expiry of the rows that it visits in `seen`.
   bool HasContent(const std::string& start, const storage::v1::TxnInterval& content,
                   storage::v1::TxnRow* seen);
-  bool IsUnchanged(const storage::v1::TxnUnchanged& since, storage::v1::TxnRow* seen) const;
+  bool IsUnchanged(const storage::v1::TxnUnchanged& since, uint64_t read_set,
+                   storage::v1::TxnRow* seen) const;
 
   const RangeScope& scope_;
   const uint64_t version_;

@@ -11,9 +11,11 @@
 #include "absl/functional/function_ref.h"
 #include "google/protobuf/arena.h"
 #include "kv/format/key.h"
+#include "kv/format/wire.h"
 #include "kv/history/row_reader.h"
 #include "kv/locks/lock_rows.h"
 #include "kv/log/log_commands.h"
+#include "kv/range_state/read_sets.h"
 #include "kv/txn/answer.h"
 #include "kv/txn/commit.h"
 #include "kv/txn/judge.h"
@@ -234,6 +236,26 @@ Outcome End(const RangeScope& scope, const Command& command, IndexedBatch* edits
   return {};
 }
 
+bool WantsReadSet(const absl::Cord& part) {
+  for (WireReader reader(part); reader.Next();) {
+    if (reader.field() == TxnPart::kWantsReadSetFieldNumber) return true;
+  }
+  return false;
+}
+
+// A summary does not name its reads, so no other set than its own can stand for them.
+uint64_t ReadSetFor(const TxnPart& part, ReadSets* sets) {
+  std::optional<uint64_t> named;
+  for (const auto& participant : part.participants()) {
+    for (const auto& comparison : participant.comparisons()) {
+      if (!comparison.has_unchanged()) continue;
+      if (named.has_value()) return 0;
+      named = comparison.unchanged().read_set();
+    }
+  }
+  return named.has_value() ? *named : sets->Begin();
+}
+
 }  // namespace
 
 absl::StatusOr<Outcome> ApplyTxn(const RangeScope& scope, const Command& command,
@@ -254,6 +276,22 @@ absl::StatusOr<Outcome> ApplyTxn(const RangeScope& scope, const Command& command
   }
 }
 
+void TrackReads(const RangeScope& scope, absl::Cord* request) {
+  ReadSets* const sets = scope.read_sets;
+  if (sets == nullptr || !WantsReadSet(*request)) return;
+  const Body<TxnPart> part(*request);
+  const uint64_t id = ReadSetFor(*part, sets);
+  ForEachKey(*part, [&](LockKind kind, absl::string_view key, absl::string_view end) {
+    if (kind != LockKind::kInterval) return sets->AddKey(id, UserPart(key));
+    sets->AddInterval(id, std::string(UserPart(key)), std::string(UserPart(end)));
+  });
+  // Even 0 is written, because it must replace the field of an earlier try.
+  std::string field;
+  AppendVarint(TxnPart::kReadSetFieldNumber << 3, &field);
+  AppendVarint(sets->Has(id) ? id : 0, &field);
+  request->Append(field);
+}
+
 absl::StatusOr<Outcome> TxnRead(const RangeScope& scope, const absl::Cord& request,
                                 const Engine& engine) {
   const Body<TxnPart> part(request);
@@ -266,6 +304,7 @@ absl::StatusOr<Outcome> TxnRead(const RangeScope& scope, const absl::Cord& reque
   storage::v1::TxnVotes votes = judge.Inspect(*part);
   if (!judge.status().ok()) return judge.status();
   if (judge.refusal().has_value()) return *judge.refusal();
+  votes.set_read_set(part->read_set());
   votes.set_removed_at(scope.removal_version != nullptr ? *scope.removal_version : scope.floor);
   return Outcome{OutcomeCode::kOk, absl::Cord(votes.SerializeAsString()), ""};
 }

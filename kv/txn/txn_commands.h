@@ -30,6 +30,9 @@ namespace rasputin::kv {
 absl::StatusOr<Outcome> ApplyTxn(const RangeScope& scope, const Command& command,
                                  IndexedBatch* edits);
 
+// [T-118] Puts the keys of a kTxnRead into a read set if it asks for that, and notes the set in
+// `request`. The range must not change between this call and the state that TxnRead sees.
+void TrackReads(const RangeScope& scope, absl::Cord* request);
 // Answers kTxnRead at a leader.
 absl::StatusOr<Outcome> TxnRead(const RangeScope& scope, const absl::Cord& request,
                                 const Engine& engine);

@@ -11,6 +11,7 @@
 #include "google/protobuf/arena.h"
 #include "kv/history/row_writer.h"
 #include "kv/locks/lock_rows.h"
+#include "kv/range_state/read_sets.h"
 #include "kv/txn/answer.h"
 #include "kv/txn/commit.h"
 #include "kv/txn/computed_writes.h"
@@ -282,6 +283,9 @@ void Voter::TakeLock(const TxnPart& part, const TxnParticipant& participant, con
   if (participant.has_request_id())
     lock.unsafe_arena_set_allocated_request_id(LendToLock(participant.request_id()));
   lock.set_fingerprint(participant.fingerprint());
+  // [T-118] The attempt may commit, and show in other ranges, long before its resolve comes here.
+  if (participant.exclusive() && scope_.read_sets != nullptr)
+    scope_.read_sets->OnWrite(UserPart(participant.key()));
   WriteLock(LockRowKey(participant.key(), id_, participant.number()), lock, scope_.locks, edits_);
 }
 

@@ -30,6 +30,7 @@ RangeData::RangeData(const RangeDescriptor* descriptor, uint64_t floor)
   scope_.floor = floor;
   scope_.window = &window_;
   scope_.sessions = &sessions_;
+  scope_.read_sets = &read_sets_;
   scope_.removal_version = &removal_version_;
   OnDescriptor();
 }
@@ -71,6 +72,7 @@ void RangeData::FreeLocksIfEmpty() {
 }
 
 void RangeData::OnDescriptor() {
+  read_sets_.Clear();
   // A vacant range gets its type when it is claimed.
   if (const kv::TypeEntry* type = kv::FindType(descriptor_->collection_type())) {
     scope_.item_type = &type->get();
@@ -167,6 +169,7 @@ void RangeData::EndRewind(uint64_t version, uint64_t carried, kv::IndexedBatch* 
   sessions_.Clear();  // Its times lie in the future.
   if (HasVersionedRows()) kv::RewindWindow(scope_, version, carried, batch);
   removal_version_ = version;
+  read_sets_.Clear();
 }
 
 VersionSummary RangeData::Summarize() const {

@@ -19,6 +19,7 @@
 #include "kv/history/history_start.h"
 #include "kv/history/window.h"
 #include "kv/range_state/range_scope.h"
+#include "kv/range_state/read_sets.h"
 #include "kv/range_state/session_cache.h"
 #include "kv/range_state/slice.h"
 #include "range/client_leases/client_lease_keeper.h"
@@ -49,6 +50,7 @@ class RangeData {
   ClientLeaseKeeper& client_leases() { return client_leases_; }
   // Whoever rolls back the edits of a command must clear this.
   kv::SessionCache& sessions() { return sessions_; }
+  kv::ReadSets& read_sets() { return read_sets_; }
   VersionSummary Summarize() const;
 
   void SetFloor(uint64_t floor) { scope_.floor = floor; }
@@ -93,6 +95,7 @@ class RangeData {
   uint64_t removal_version_;  // No row was removed above this version [T-16].
   ClientLeaseKeeper client_leases_;
   kv::SessionCache sessions_;
+  kv::ReadSets read_sets_;
 };
 
 }  // namespace rasputin::range

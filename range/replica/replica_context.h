@@ -16,6 +16,7 @@
 #include "consensus/log/shared_log.h"
 #include "kv/engine/empty_spans.h"
 #include "kv/range_state/range_scope.h"
+#include "kv/range_state/read_sets.h"
 #include "kv/range_state/session_cache.h"
 #include "kv/range_state/slice.h"
 #include "range/load/load_book.h"
@@ -60,6 +61,7 @@ struct ReplicaContext {
   consensus::Duration lock_wait_max{};
   uint64_t slice_rows = kv::kSliceRows;
   kv::SessionBudget* session_budget = nullptr;
+  kv::ReadSets::Memory read_sets;
   std::shared_ptr<kv::ReadCache> read_cache;  // Jobs share it, because they may outlive the store.
   bool verifies_sessions = false;             // See kv::SessionCache::verifies.
   bool history_yields = true;                 // See StoreOptions.

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "kv/engine/no_wait.h"
+#include "kv/txn/txn_commands.h"
 #include "kv/types/table.h"
 #include "range/replica/refusals.h"
 #include "range/types/descriptor.h"
@@ -155,6 +156,9 @@ std::optional<absl::StatusOr<kv::Outcome>> ReplicaReader::TryRead(
       }
     }
   }
+  // A job gets a view of this very state, so the read set speaks for that too.
+  if (read->request.operation == Operation::kTxnRead)
+    kv::TrackReads(state_->scope(), &read->request.body);
   kv::EmptySpans* const spans = context_->empty_spans;
   const size_t spans_added = spans == nullptr ? 0 : spans->added();
   {

@@ -46,6 +46,7 @@ ReplicaState::ReplicaState(ReplicaContext* shared, RangeDescriptor stored_descri
   data.SetUnslicedKeysMax(2 * context->slice_rows);
   data.sessions().verifies = context->verifies_sessions;
   data.sessions().budget = context->session_budget;
+  data.read_sets().SetMemory(&context->read_sets);
   const auto progress = kv::ReadSliceProgress(range().value(), *context->ports->engine);
   log_failure.Update(progress.status());
   if (progress.ok()) half_applied = consensus::Index(progress->index);

@@ -160,21 +160,26 @@ Task<RangeAnswer> ProtectedTimestamps::Place(Protection* protection, bool is_sna
   request.await_locks = is_snapshot;
   const auto closed = co_await closer_->Close(protection->intervals_, std::move(request), deadline);
   if (!closed.ok()) co_return closed;
-  const RangeAnswer settled = Settle(protection, is_snapshot, *closed);
+  const uint64_t version = is_snapshot ? std::max(protection->from_, closed->complete_at) : 0;
+  const RangeAnswer settled = Settle(protection, version, *closed);
   if (!settled.ok()) co_return settled;
 
-  if (!is_snapshot || !closed->floors_differ) co_return RangeAnswer();
   // [T-18] Otherwise a write that begins after the answer could get a version below it.
+  std::vector<CollectionInterval> behind;
+  for (const auto& [interval, floor] : closed->floors) {
+    if (floor < version) behind.push_back(interval);
+  }
+  if (behind.empty()) co_return RangeAnswer();
   SetWished(protection, true);
-  co_return co_await closer_->Close(protection->intervals_, ProtectingRequest(closed->floor),
-                                    deadline);
+  co_return co_await closer_->Close(std::move(behind), ProtectingRequest(version), deadline);
 }
 
-RangeAnswer ProtectedTimestamps::Settle(Protection* protection, bool is_snapshot,
+RangeAnswer ProtectedTimestamps::Settle(Protection* protection, uint64_t snapshot,
                                         const RangeCloser::Result& closed) {
   if (LearnEnds(closed.ended_before)) tasks_.Spawn(Send(protection->intervals_));
   SetWished(protection, false);
-  if (is_snapshot) protection->from_ = closed.floor;
+  const bool is_snapshot = snapshot != 0;
+  if (is_snapshot) protection->from_ = snapshot;
 
   RangeAnswer refusal;
   if (!is_snapshot && IsDisowned(protection->from_, closed)) {
@@ -204,7 +209,7 @@ Task<AnswerOr<RangeCloser::Result>> ProtectedTimestamps::Poll(uint64_t collectio
   request.await_locks = true;
   const auto polled = co_await closer_->Close(protection.intervals_, std::move(request), deadline);
   if (!polled.ok()) co_return polled;
-  const RangeAnswer settled = Settle(&protection, begins, *polled);
+  const RangeAnswer settled = Settle(&protection, begins ? polled->floor : 0, *polled);
   if (!settled.ok()) co_return settled;
   if (!IsTooOld(now(), protection.from_)) MakePromise(&protection);
   co_return polled;

@@ -152,8 +152,9 @@ class ProtectedTimestamps : public FrontPart {
   Task<AnswerOr<uint64_t>> Take(Protection* protection, uint64_t from, Instant deadline);
   // Brings a wished protection to its ranges. A snapshot gets its version from them.
   Task<RangeAnswer> Place(Protection* protection, bool is_snapshot, Instant deadline);
-  // Ends the wish once it has reached the ranges, and refuses it if they lack its history.
-  RangeAnswer Settle(Protection* protection, bool is_snapshot, const RangeCloser::Result& closed);
+  // Ends the wish once it has reached the ranges, and refuses it if they lack its history. Unless
+  // `snapshot` is 0, the protection moves to that version.
+  RangeAnswer Settle(Protection* protection, uint64_t snapshot, const RangeCloser::Result& closed);
   // Ends the wish and the renewals. The promises stay, but a scan's is shortened.
   void Release(Protection* protection);
   void SetWished(Protection* protection, bool wished);

@@ -66,6 +66,7 @@ struct RangeCloser::Job {
   // Queues the keys of the intervals, in order and without overlaps.
   void AddSpans(const std::vector<CollectionInterval>& intervals);
   void NoteAnswer(const Span& span, const AnswerOr<storage::v1::CloseResult>& closed);
+  void NoteFloor(const Span& span, const storage::v1::CloseResult& closed);
   void NoteFailure(const RangeAnswer& failure) {
     if (answer.ok()) answer = failure;
   }
@@ -104,7 +105,7 @@ void RangeCloser::Job::NoteAnswer(const Span& span,
   if (!api::KeyInBounds(span.start, closed.descriptor.start_key(), end)) {
     return waiting.push_back(span);
   }
-  result.floors_differ |= result.floor != 0 && result.floor != closed->floor();
+  if (request.at != 0) NoteFloor(span, *closed);
   result.floor = std::max(result.floor, closed->floor());
   result.horizon = std::max(result.horizon, closed->horizon());
   if (closed->start_version() > result.start.version) {
@@ -117,6 +118,16 @@ void RangeCloser::Job::NoteAnswer(const Span& span,
     ended_before = std::max(ended_before, closed->ended_before());
   }
   if (!end.empty() && end < span.end) waiting.push_back({end, span.end});
+}
+
+void RangeCloser::Job::NoteFloor(const Span& span, const storage::v1::CloseResult& closed) {
+  const uint64_t since = closed.unchanged_since() != 0 ? closed.unchanged_since() : closed.floor();
+  result.complete_at =
+      std::max({result.complete_at, since, closed.horizon(), closed.start_version()});
+  CollectionInterval interval{api::CollectionOf(span.start),
+                              std::string(api::UserKeyOf(span.start)),
+                              std::string(api::UserKeyOf(span.end))};
+  result.floors.emplace_back(std::move(interval), closed.floor());
 }
 
 Task<AnswerOr<RangeCloser::Result>> RangeCloser::Close(std::vector<CollectionInterval> intervals,

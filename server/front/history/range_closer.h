@@ -50,7 +50,10 @@ class RangeCloser : public FrontPart {
     uint64_t floor = 0;      // The highest of all ranges.
     uint64_t horizon = 0;    // The highest of all ranges.
     kv::HistoryStart start;  // The latest of all ranges.
-    bool floors_differ = false;
+    // These two need a request with `at`. The first is the lowest version at which all ranges can
+    // be read and have all that they had then [T-119]. The second has the floor of each range.
+    uint64_t complete_at = 0;
+    std::vector<std::pair<CollectionInterval, uint64_t>> floors;
     uint32_t ranges = 0;  // Ranges that have just merged may still count as two.
     // Has one protected timestamp for each holder that covers all of his, unless the request has a
     // protected timestamp itself.

@@ -42,6 +42,8 @@ constexpr Weight kGroupWeightMax = {2 * kv::kSessionSlots, 1 << 20, 128};
 constexpr int kSharedGroups = 32;
 // A ballot with this much time left takes part, however slow the attempts before it were.
 constexpr Duration kTimeNeededMax = std::chrono::milliseconds(250);
+// Resolves wait for the next commit as long as their votes took, but at most this long.
+constexpr Duration kResolveDelayMax = std::chrono::milliseconds(2);
 
 uint64_t KeyHashOf(const Ballot& ballot, const std::string& key) {
   return std::hash<std::string>()(key) + ballot.lane;
@@ -65,6 +67,8 @@ const auto& OperationsOf(const Ballot& ballot) {
   return ballot.branch.failed.has_value() ? transaction.otherwise() : transaction.operations();
 }
 
+Duration ResolveDelay(Duration vote_time) { return std::min(vote_time, kResolveDelayMax); }
+
 Task<> CleanUpAfter(std::unique_ptr<GroupAttempt> attempt) { co_await attempt->CleanUp(); }
 
 }  // namespace
@@ -87,6 +91,8 @@ struct CommitQueue::Group {
   Condition free;
   Duration vote_time{};   // That of its own attempt, and until then the longest of those awaited.
   int shared_groups = 0;  // See kSharedGroups.
+  // Its last member came closely after a commit, and has no key of an earlier group [T-120].
+  bool is_in_series = false;
 };
 
 struct CommitQueue::Demand {
@@ -101,6 +107,7 @@ struct CommitQueue::Demand {
 };
 
 bool CommitQueue::Enter(std::shared_ptr<Ballot> ballot) {
+  entered_.NotifyAll();
   const auto& operations = OperationsOf(*ballot);
   // [T-71] A commit that is deferred for this very ticket may stand in front.
   const bool queues = !ballot->call.has_ticket && Writes(*ballot->call.transaction, ballot->branch);
@@ -112,6 +119,9 @@ bool CommitQueue::Enter(std::shared_ptr<Ballot> ballot) {
     return true;
   }
   Group* const group = GroupFor(demand);
+  group->is_in_series = queues && demand.awaited.empty() && !demand.may_wait &&
+                        scheduler_->now().boot < follows_until_;
+  follows_until_ = Instant::min();
   group->weight = group->weight + demand.weight;
   group->common = group->members.empty() ? demand.ranges : Intersect(group->common, demand.ranges);
   for (Group* earlier : demand.awaited) {
@@ -223,11 +233,13 @@ Task<> CommitQueue::Run(std::unique_ptr<Group> group) {
   const bool expects_locks = group->shared_groups > 0;
   std::unique_ptr<GroupAttempt> attempt;
   bool is_single = false;
+  bool is_done = false;
   while (!members.empty()) {
     is_single = members.size() == 1;
     const Instant began = scheduler_->now().boot;
     attempt = new_attempt_(group->common);
     const AttemptResult::Kind kind = co_await attempt->Decide(&members, expects_locks);
+    is_done = kind == AttemptResult::Kind::kDone;
     NoteResult(kind, scheduler_->now().boot - began, group.get());
     if (members.empty()) break;
     // The others keep their place, and no newcomer can make them fail again.
@@ -236,13 +248,22 @@ Task<> CommitQueue::Run(std::unique_ptr<Group> group) {
     std::erase_if(members, [](const auto& ballot) { return ballot->is_withdrawn; });
   }
   if (attempt == nullptr) co_return Release(group.get());
+  bool delays = is_single && is_done && group->is_in_series;
+  if (is_done) follows_until_ = scheduler_->now().boot + ResolveDelay(group->vote_time);
+  if (delays) delays = co_await AwaitNextBallot(group.get());
   const bool committed = co_await attempt->CommitAtPrimary();
+  if (delays && committed) co_await AwaitNextBallot(group.get());
   // The keys pass on while the last resolves are under way. But a prepare that does not wait would
   // vote no for a request that waits for the locks [T-14], so shared keys stay.
   const bool keeps_keys = committed && is_single && group->shared_groups > 0;
   if (!keeps_keys) Release(group.get());
   co_await attempt->CleanUp();
   if (keeps_keys) Release(group.get());
+}
+
+Task<bool> CommitQueue::AwaitNextBallot(const Group* group) {
+  if (!group->successors.empty() || !group->doubters.empty()) co_return false;
+  co_return co_await entered_.Wait(scheduler_->now().boot + ResolveDelay(group->vote_time));
 }
 
 void CommitQueue::NoteResult(AttemptResult::Kind kind, Duration took, Group* group) {

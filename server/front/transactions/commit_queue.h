@@ -3,7 +3,8 @@
 // A ballot goes behind the latest group that writes one of its keys, or into that group if it has
 // not begun. Ballots that need not wait share a group if they come in one iteration and name the
 // same ranges. A group waits only for earlier groups, and holds no lock meanwhile. All this only
-// saves work, because the ranges judge each member. The class is not thread-safe.
+// saves work, because the ranges judge each member. It also times the resolves [T-120]. The class
+// is not thread-safe.
 
 #ifndef RASPUTIN_SERVER_FRONT_TRANSACTIONS_COMMIT_QUEUE_H_
 #define RASPUTIN_SERVER_FRONT_TRANSACTIONS_COMMIT_QUEUE_H_
@@ -53,6 +54,9 @@ class CommitQueue {
   // Returns a group that has room for the demand, if necessary a new one.
   Group* GroupFor(const Demand& demand);
   Task<> Run(std::unique_ptr<Group> group);
+  // [T-120] Waits a short time for the next ballot, and returns whether one has come. It returns
+  // false at once if anybody waits for the group.
+  Task<bool> AwaitNextBallot(const Group* group);
   void NoteResult(AttemptResult::Kind kind, Duration took, Group* group);
   // Ends the time in which ballots may join, and returns those that take part.
   GroupAttempt::Members Close(Group* group);
@@ -65,6 +69,9 @@ class CommitQueue {
   TaskGroup* const tasks_;
   const NewAttempt new_attempt_;
   uint64_t last_group_ = 0;
+  Condition entered_{scheduler_};
+  // A ballot that enters before this instant follows the last commit closely.
+  Instant follows_until_ = Instant::min();
   // Ballots without a common key share a group up to this size. One of them can make all fail, so
   // the size falls with failures and rises with successes.
   size_t unrelated_max_ = 16;

@@ -9,6 +9,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/algorithm/container.h"
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
@@ -18,6 +19,7 @@
 #include "kv/locks/lock_rows.h"
 #include "rasputin/admin/v1/admin.pb.h"
 #include "rasputin/kv/v1/kv.pb.h"
+#include "rasputin/storage/v1/txn.pb.h"
 #include "rasputin/txn/v1/txn.pb.h"
 #include "server/front/transactions/attempt_numbers.h"
 #include "server/front/transactions/testing/commit_bench.h"
@@ -706,17 +708,137 @@ TEST_F(Groups, AReadWithinARunNoticesAKeyThatCameAndWent) {
   EXPECT_EQ(Show(Await(call)), "ok without");
 }
 
-TEST_F(Groups, ASummaryHoldsUntilOneOfItsRangesChanges) {
-  RunFor(50);
-  CommitRequest next = WithinRun("r");
-  *next.mutable_comparisons() = Answer(2, WithinRun("?a ?b ?i q")).summary();
+class Summaries : public Groups {
+ protected:
+  // Returns a read of "r" with the summary of `reads`.
+  CommitRequest After(const CommitRequest& reads) {
+    RunFor(50);
+    CommitRequest next = WithinRun("r");
+    *next.mutable_comparisons() = Answer(2, reads).summary();
+    EXPECT_GT(next.comparisons_size(), 0);
+    return next;
+  }
+};
+
+TEST_F(Summaries, HoldUntilOneOfTheirKeysChanges) {
+  CommitRequest next = After(WithinRun("?a ?b ?i q"));
   EXPECT_EQ(next.comparisons_size(), 3);
+  Commit(3, Txn("c=1 j=1 s=1"));
+  Commit(3, Txn("j=2"));
   EXPECT_EQ(Commit(2, next), "ok _");
-  Commit(3, Txn("j=1"));
-  EXPECT_EQ(Commit(2, next), "else1");
+  Commit(3, Txn("b=1"));
+  EXPECT_EQ(Commit(2, next), "else0");
   EXPECT_EQ(calls_.back().Body<CommitResponse>().queue(), "");
   next.set_within_run(false);
   EXPECT_EQ(Commit(2, next), "INVALID_ARGUMENT");
+}
+
+TEST_F(Summaries, CoverWhatWasReadWithEarlierOnes) {
+  Commit(3, Txn("r=1"));
+  CommitRequest next = After(WithinRun("?q ?s"));
+  next = After(next);
+  next.mutable_operations(0)->mutable_get()->set_key("t");
+  Commit(3, Txn("u=1"));
+  EXPECT_EQ(Commit(2, next), "ok _");
+  Commit(3, Txn("-r"));
+  EXPECT_EQ(Commit(2, next), "else0");
+}
+
+TEST_F(Summaries, CoverIntervals) {
+  CommitRequest scan = WithinRun("?q ?s");
+  scan.mutable_comparisons(1)->mutable_interval()->set_end("u");
+  const CommitRequest next = After(scan);
+  Commit(3, Txn("u=1"));
+  EXPECT_EQ(Commit(2, next), "ok _");
+  Commit(3, Txn("t=1"));
+  EXPECT_EQ(Commit(2, next), "else0");
+}
+
+TEST_F(Summaries, FailWhileACommitOfTheirKeyAwaitsItsResolve) {
+  const CommitRequest next = After(WithinRun("?i ?j"));
+  holds_ = [](const Message& m) { return m.asker == 3 && m.Is(Operation::kResolve, "j"); };
+  EXPECT_EQ(Commit(3, Txn("a=1 j=1 r=1")), "ok");
+  RunFor(20);
+  EXPECT_EQ(Commit(2, next), "else0");
+}
+
+TEST_F(Summaries, FailIfASplitHasTakenOneOfTheirKeysAway) {
+  const CommitRequest next = After(WithinRun("?a ?e"));
+  Split("d");
+  Commit(3, Txn("e=1"));
+  EXPECT_EQ(Commit(2, next), "else0");
+}
+
+TEST_F(Summaries, WithoutAReadSetBeginNone) {
+  CommitRequest next = After(WithinRun("?q ?s"));
+  storage::v1::TxnUnchanged unchanged;
+  ASSERT_TRUE(unchanged.ParseFromString(next.comparisons(0).unchanged()));
+  unchanged.clear_read_set();
+  next.mutable_comparisons(0)->set_unchanged(unchanged.SerializeAsString());
+  next = After(next);
+  Commit(3, Txn("s=1"));
+  EXPECT_EQ(Commit(2, next), "else0");
+}
+
+class Series : public Transactions {
+ protected:
+  bool IsUnderWay(Operation operation, const std::string& key) const {
+    return absl::c_any_of(network_, [&](const Message& m) { return m.Is(operation, key); });
+  }
+};
+
+TEST_F(Series, SendTheirResolvesWithTheNextPrepares) {
+  Commit(2, Txn("a=1 i=1"));
+  EXPECT_TRUE(IsUnderWay(Operation::kResolve, "a")) << "a lone commit delays nothing";
+  Commit(2, Txn("b=1 j=1"));
+  EXPECT_FALSE(IsUnderWay(Operation::kResolve, "b"));
+  FakeCall& third = Start(2, Txn("c=1 k=1"));
+  RunUntil([&] { return IsUnderWay(Operation::kPrepare, "c"); });
+  EXPECT_TRUE(IsUnderWay(Operation::kResolve, "b"));
+  Await(third);
+  EXPECT_FALSE(IsUnderWay(Operation::kResolve, "j"));
+  Start(2, Txn("d=1 l=1"));
+  RunUntil([&] { return IsUnderWay(Operation::kPrepare, "d"); });
+  EXPECT_TRUE(IsUnderWay(Operation::kResolve, "j") && IsUnderWay(Operation::kResolve, "c"));
+  RunFor(20);
+  EXPECT_EQ(sent_[Operation::kResolve], 8);
+}
+
+TEST_F(Series, DelayNothingIfTheirKeysAreWrittenOrReadAgain) {
+  for (int i = 0; i < 3; ++i) {
+    Commit(2, Txn("a=1 i=1"));
+    EXPECT_TRUE(IsUnderWay(Operation::kResolve, "a"));
+  }
+  Commit(2, Txn("a"));
+  Commit(2, Txn("b=1 j=1"));
+  EXPECT_TRUE(IsUnderWay(Operation::kResolve, "b"));
+}
+
+TEST_F(Transactions, ASnapshotClosesQuietRangesOnceAndHasTheirLastWrites) {
+  Commit(3, Txn("a=1 q=1"));
+  const uint64_t written = LastVersion();
+  RunFor(80);
+  txn::v1::SnapshotRequest request;
+  request.add_intervals();
+  HoldRequests(Operation::kClose, "h");
+  FakeCall& call = Start(2, request, 15'000, Rpc::kTxnSnapshot);
+  RunFor(20);
+  holds_ = nullptr;
+  EXPECT_GE(Await(call).Body<txn::v1::SnapshotResponse>().version(), written);
+  EXPECT_EQ(sent_[Operation::kClose], 3);
+}
+
+TEST_F(Transactions, ASnapshotClosesOnlyThoseRangesAgainThatAreBehindAWrite) {
+  txn::v1::SnapshotRequest request;
+  request.add_intervals();
+  HoldRequests(Operation::kClose, "h");
+  FakeCall& call = Start(2, request, 15'000, Rpc::kTxnSnapshot);
+  RunFor(20);
+  Commit(1, Txn("i=1"));
+  const uint64_t written = LastVersion();
+  holds_ = nullptr;
+  EXPECT_EQ(Await(call).Body<txn::v1::SnapshotResponse>().version(), written);
+  EXPECT_EQ(sent_[Operation::kClose], 5);
 }
 
 TEST(LockRows, HaveTheDocumentedKey) {

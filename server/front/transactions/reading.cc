@@ -134,6 +134,7 @@ uint64_t Summarize(const Plan& plan, const PartResults& first, const PartResults
     summed.mutable_unchanged()->set_range_id(last[i].range.value());
     summed.mutable_unchanged()->set_floor(votes.version());
     summed.mutable_unchanged()->set_expires(votes.expires());
+    summed.mutable_unchanged()->set_read_set(votes.read_set());
   }
   return valid_from <= interactive->read_version ? interactive->read_version : 0;
 }
@@ -162,11 +163,12 @@ Task<AttemptResult> ReadWithoutLocks(Scheduler* scheduler, Dispatcher* dispatche
   co_return result;
 }
 
-Task<AttemptResult> ReadInteractively(Scheduler* scheduler, Dispatcher* dispatcher,
-                                      const Plan* plan, const AnswerWatch* watch,
-                                      InteractiveReads* interactive, Instant deadline) {
+Task<AttemptResult> ReadInteractively(Scheduler* scheduler, Dispatcher* dispatcher, Plan* plan,
+                                      const AnswerWatch* watch, InteractiveReads* interactive,
+                                      Instant deadline) {
   const std::vector<Plan::Part>& parts = plan->parts;
   CHECK(!plan->writes && !parts.empty()) << "[T-96]";
+  for (Plan::Part& part : plan->parts) part.body.set_wants_read_set(interactive->wants_summary);
   const PartReader reader(scheduler, dispatcher, plan, watch, deadline);
   auto pivot = absl::c_find_if(parts, [](const Plan::Part& part) { return part.has_gets; });
   if (pivot == parts.end()) pivot = absl::c_find_if(parts, NeedsFirstRead);

@@ -18,9 +18,9 @@ Task<AttemptResult> ReadWithoutLocks(Scheduler* scheduler, Dispatcher* dispatche
 
 // Finds the state at one moment [T-96]. With kDone it fills in `interactive`, and the version of
 // the votes is 0 unless that state is known to be the one at a version.
-Task<AttemptResult> ReadInteractively(Scheduler* scheduler, Dispatcher* dispatcher,
-                                      const Plan* plan, const AnswerWatch* watch,
-                                      InteractiveReads* interactive, Instant deadline);
+Task<AttemptResult> ReadInteractively(Scheduler* scheduler, Dispatcher* dispatcher, Plan* plan,
+                                      const AnswerWatch* watch, InteractiveReads* interactive,
+                                      Instant deadline);
 
 }  // namespace rasputin::server
 
