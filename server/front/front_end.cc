@@ -495,7 +495,8 @@ std::vector<KeyspaceReport> FrontEnd::ListKeyspaces() const {
 
 FrontLoad FrontEnd::load() const {
   const FairQueue& queue = impl_->admission.queue();
-  return {queue.waiting(), queue.held_requests(), queue.held_bytes(), impl_->scheduler.tasks()};
+  return {queue.waiting(), queue.held_requests(), queue.held_writes(), queue.held_bytes(),
+          impl_->scheduler.tasks()};
 }
 
 }  // namespace rasputin::server

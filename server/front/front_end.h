@@ -45,6 +45,7 @@ class WaitTally;
 struct FrontLoad {
   uint64_t waiting_requests = 0;
   uint64_t held_requests = 0;  // Counts both waiting and running requests.
+  uint64_t held_writes = 0;    // This many of them are writes.
   uint64_t held_bytes = 0;
   uint64_t tasks = 0;  // Counts the front end's tasks, also those that serve no client.
 };

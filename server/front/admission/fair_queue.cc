@@ -54,12 +54,14 @@ int64_t CostOfTime(Duration took) { return std::min(took / kTimePerUnit, kTimeUn
 
 void FairQueue::Usage::Add(const FairItem& item) {
   requests += item.requests;
+  if (item.writes) writes += item.requests;
   bytes += item.bytes;
 }
 
 void FairQueue::Usage::Remove(const FairItem& item) {
   CHECK(requests >= item.requests && bytes >= item.bytes);
   requests -= item.requests;
+  if (item.writes) writes -= item.requests;
   bytes -= item.bytes;
 }
 

@@ -116,6 +116,7 @@ class FairQueue {
 
   uint64_t waiting() const { return waiting_; }
   uint64_t held_requests() const { return held_.requests; }
+  uint64_t held_writes() const { return held_.writes; }
   uint64_t held_bytes() const { return held_.bytes; }
   size_t lanes() const;
   // Counts the collections that hold requests or have a debt.
@@ -124,6 +125,7 @@ class FairQueue {
  private:
   struct Usage {
     uint64_t requests = 0;
+    uint64_t writes = 0;  // This many of the requests are writes.
     uint64_t bytes = 0;
     void Add(const FairItem& item);
     void Remove(const FairItem& item);

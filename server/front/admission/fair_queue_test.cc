@@ -56,6 +56,17 @@ class FairQueueTest : public testing::Test {
   }
 };
 
+TEST_F(FairQueueTest, HeldWritesAreCountedApartFromReads) {
+  FairQueue queue(options_);
+  for (const bool writes : {false, true, false}) {
+    ASSERT_FALSE(queue.Push(now_, Item(1, 1, 1, writes), &evicted_));
+  }
+  EXPECT_EQ(queue.held_requests(), 3u);
+  EXPECT_EQ(queue.held_writes(), 1u);
+  Drain(&queue);
+  EXPECT_EQ(queue.held_writes(), 0u);
+}
+
 TEST_F(FairQueueTest, ALaneKeepsItsOrder) {
   FairQueue queue(options_);
   for (int i = 0; i < 500; ++i) ASSERT_FALSE(queue.Push(now_, Item(1, 1), &evicted_));

@@ -175,7 +175,7 @@ void EventLoop::DrainInbox(const ClockReading& now) {
 consensus::Instant EventLoop::CallsStartAt() const {
   if (calls_.empty()) return consensus::Instant::max();
   if (shutting_down_) return consensus::Instant::min();
-  return write_gate_.OpensAt(front_->load().held_requests, store_->log()->IsWriting());
+  return write_gate_.OpensAt(front_->load().held_writes, store_->log()->IsWriting());
 }
 
 void EventLoop::StartCalls(const ClockReading& now) {

@@ -1,8 +1,8 @@
 // Decides how long new single writes wait before the front end starts them.
 //
 // Writes that start in one turn share a sync, a frame to each follower and often an entry. So they
-// gather while earlier work is under way, and start together when it ends. A write that meets an
-// idle store never waits, and any other call takes the waiting writes with it. The class only
+// gather while earlier writes are under way, and start together when those end. A write that meets
+// no other never waits, and any other call takes the waiting writes with it. The class only
 // counts: the event loop keeps the calls. It is not thread-safe.
 
 #ifndef RASPUTIN_SERVER_LOOP_TURN_WRITE_GATE_H_
@@ -37,8 +37,9 @@ class WriteGate {
     opens_at_ = now + kClosedMax;
   }
 
-  // Returns when the waiting calls are to start. `under_way` counts the requests that the store has
+  // Returns when the waiting calls are to start. `under_way` counts the writes that the store has
   // not answered. Behind a single one, writes wait only for the log, as they would have to anyway.
+  // Reads do not count, because those that wait for the disk would hold up each write in vain.
   consensus::Instant OpensAt(uint64_t under_way, bool log_is_writing) const {
     const bool busy = under_way > 1 || (under_way == 1 && log_is_writing);
     return busy && !has_other_ && writes_ < kWritesMax ? opens_at_ : consensus::Instant::min();
