@@ -72,6 +72,7 @@ TestClusterOptions Options(uint64_t size_bytes) {
   TestClusterOptions options;
   options.store.split.requests_per_second = 200;
   options.store.split.size_bytes = size_bytes;
+  options.store.split.size_max_bytes = 32 * size_bytes;
   return options;
 }
 
@@ -291,6 +292,22 @@ TEST_F(LoadPattern, ARangeBeyondTwiceItsSizeTakesNoMore) {
   EXPECT_EQ(refused.retry_after, std::chrono::seconds(1));
   // Where nobody looks after the ranges any more, they grow.
   cluster_->RunFor(10'000);
+  EXPECT_EQ(cluster_->CallLeader(2, kv::Operation::kSet, Full("x"), SetBody("x", "value")).outcome,
+            Outcome::kOk);
+}
+
+//
+TEST_F(LoadPattern, AGrownThresholdHoldsBackSplitsAndRefusals) {
+  Begin(50 << 10);
+  Fill(2);
+  ReviewOptions grown;
+  grown.spreads[kDefaultCollectionId] = {10, 3, 3};
+  store().ReviewRanges(cluster_->Now(), grown);
+  counting_.answers.clear();
+  Fill(200);
+  for (const RangeReview& review : store().ReviewRanges(cluster_->Now(), grown)) {
+    EXPECT_FALSE(review.split.split) << review.split.reason;
+  }
   EXPECT_EQ(cluster_->CallLeader(2, kv::Operation::kSet, Full("x"), SetBody("x", "value")).outcome,
             Outcome::kOk);
 }

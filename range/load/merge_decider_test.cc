@@ -275,6 +275,47 @@ TEST(MergeDecider, UndoesAReliefSplitOnceOneStoreWouldDo) {
   EXPECT_FALSE(merges(0.25)) << "it would soon split by size";
 }
 
+//
+TEST(MergeDecider, ASmallPartOfAStrainedStoresLoadIsMerged) {
+  Pair pair = Quiet();
+  pair.thresholds.clear_cpu_millicores();
+  pair.right_load.set_writes_per_second(100);
+  type::v1::ProcessorLoad full;
+  full.set_used_cores(1);
+  const auto merges = [&](LedLoad store) {
+    pair.left.store_load = store;
+    return DecideMerge(pair.left, pair.right, pair.right_load, pair.thresholds, pair.rules,
+                       {false, &full, &full})
+        .merge;
+  };
+  EXPECT_TRUE(merges({.requests_per_second = 1300}));
+  EXPECT_FALSE(merges({.requests_per_second = 1100}));
+  EXPECT_FALSE(merges({.requests_per_second = 500, .peak_requests_per_second = 9000}));
+  pair.left.load.set_cpu_cores(0.2);
+  EXPECT_FALSE(merges({.requests_per_second = 1300, .cpu_cores = 1}));
+}
+
+//
+TEST(MergeDecider, ALargeRangeIsCopiedOnlyToAWrittenOneOfItsOwnOrder) {
+  Pair pair = Quiet();
+  pair.right.mutable_replicas(0)->set_store_id(4);
+  pair.left.merged_threshold_bytes = 8192 * kMiB;
+  pair.left.load.set_size_bytes(900 * kMiB);
+  EXPECT_TRUE(Decide(pair).align && !Decide(pair).copies_much);
+  pair.right_load.set_size_bytes(200 * kMiB);
+  pair.right_load.set_writes_per_second(5);
+  EXPECT_EQ(Decide(pair).reason,
+            "different stores hold the ranges, and the 200.0 MiB of the right one are copied only "
+            "while both are written");
+  EXPECT_TRUE(DecideMerge(pair.left, pair.right, pair.right_load, pair.thresholds, pair.rules,
+                          {.aligning = true})
+                  .align);
+  pair.left.load.set_writes_per_second(5);
+  EXPECT_TRUE(Decide(pair).align && Decide(pair).copies_much);
+  pair.left.load.set_size_bytes(99 * kMiB);
+  EXPECT_FALSE(Decide(pair).align);
+}
+
 TEST(MergeDecider, AKeyspaceOfAnySizeAbsorbsOnlyADroppedNeighbour) {
   Pair pair = Quiet();
   pair.left.descriptor.set_collection_type(type::v1::COLLECTION_TYPE_ETCD);

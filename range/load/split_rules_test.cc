@@ -70,12 +70,45 @@ TEST(SplitRules, SmallDatabasesSplitEarlierOnlyOnRequest) {
   }
 }
 
-TEST(SplitRules, AMergedRangeIsBelowTheSizeAtWhichItSplits) {
-  for (uint64_t ranges = 2; ranges < 100; ++ranges) {
-    const uint64_t before = SizeForRanges(Early(), 256 * kMiB, ranges);
-    const uint64_t after = SizeForRanges(Early(), 256 * kMiB, ranges - 1);
-    EXPECT_LT(2 * before / 5, after) << ranges;
+RangeReview ReviewOf(SplitRules rules, CollectionSpread spread, uint64_t own_bytes = 0,
+                     type::v1::CollectionType type = {}) {
+  rules.size_max_bytes = 8192 * kMiB;
+  type::v1::SplitThresholds collection;
+  collection.set_size_bytes(own_bytes);
+  RangeReview review;
+  review.descriptor.set_collection_type(type);
+  SetThresholds(rules, collection, spread, /*store_ranges=*/2, &review);
+  return review;
+}
+
+//
+TEST(SplitRules, TheSizeGrowsWithTheRangesPerStore) {
+  const struct {
+    CollectionSpread spread;
+    uint64_t mib, merged_mib;
+  } cases[] = {
+      {{1, 3, 3}, 256, 256},  {{2, 3, 3}, 512, 256},    {{10, 3, 12}, 640, 576},
+      {{3, 1, 12}, 256, 256}, {{32, 3, 3}, 8192, 7936}, {{1000, 3, 3}, 8192, 8192},
+  };
+  for (const auto& c : cases) {
+    const RangeReview review = ReviewOf({}, c.spread);
+    EXPECT_EQ(review.thresholds.size_bytes(), c.mib * kMiB) << c.spread.ranges;
+    EXPECT_EQ(review.merged_threshold_bytes, c.merged_mib * kMiB) << c.spread.ranges;
+    EXPECT_EQ(review.base_threshold_bytes, 256 * kMiB);
   }
+  EXPECT_EQ(GrownSize({}, {20, 3, 3}), 256 * kMiB) << "a maximum of 0 lowers nothing";
+}
+
+TEST(SplitRules, OwnThresholdsAndThoseOfOtherTypesStayFixed) {
+  constexpr auto kLog = type::v1::COLLECTION_TYPE_LOG;
+  EXPECT_EQ(ReviewOf({}, {20, 3, 3}, kMiB).thresholds.size_bytes(), kMiB);
+  EXPECT_EQ(ReviewOf({}, {20, 3, 3}, kMiB, kLog).thresholds.size_bytes(), kMiB);
+  EXPECT_EQ(ReviewOf({}, {20, 3, 3}, 0, kLog).thresholds.size_bytes(), 1024 * kMiB);
+}
+
+TEST(SplitRules, ANewStoreTakesNoLargeDatabaseForASmallOne) {
+  EXPECT_EQ(ReviewOf(Early(), {2, 3, 3}).thresholds.size_bytes(), 32 * kMiB);
+  EXPECT_EQ(ReviewOf(Early(), {40, 3, 4}).thresholds.size_bytes(), 7680 * kMiB);
 }
 
 }  // namespace

@@ -15,6 +15,7 @@
 #include "range/testing/cold_cluster.h"
 #include "range/testing/copy_runs.h"
 #include "range/testing/election_runs.h"
+#include "range/testing/growth_model.h"
 #include "range/testing/merge_steps.h"
 #include "range/testing/test_cluster.h"
 #include "rasputin/kv/v1/kv.pb.h"
@@ -320,6 +321,7 @@ std::string AbsorbsALeftover(uint64_t seed) {
 }
 
 constexpr StoreRun kRuns[] = {
+    {"growth", range::RunGrowth},
     {"leader-leaves", LeaderLeaves},
     {"hands-over-permit", HandsOverWithAPermit},
     {"leads-before-clock", LeadsBeforeHearingAClock},

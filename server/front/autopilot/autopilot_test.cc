@@ -11,6 +11,7 @@
 #include "api/route/full_key.h"
 #include "api/route/router.h"
 #include "gtest/gtest.h"
+#include "range/types/formats.h"
 #include "rasputin/admin/v1/admin.pb.h"
 #include "server/front/testing/fake_cluster.h"
 
@@ -443,6 +444,101 @@ TEST(Autopilot, NothingIsMovedForAMergeThatIsNotWanted) {
   for (int i = 0; i < 300; ++i) cluster.Advance(milliseconds(100));
   EXPECT_EQ(cluster.RangeOf(Full("m"))->range_id(), right);
   EXPECT_TRUE(api::HasMember(*cluster.RangeOf(Full("m")), 4));
+}
+
+// Cuts range 2 into ranges that are all quiet and led by store 1, and returns their ids.
+std::vector<uint64_t> SplitInto(int count, FakeCluster* cluster) {
+  std::vector<uint64_t> ids = {2};
+  for (int i = 1; i < count; ++i) {
+    admin::v1::SplitRangeRequest split;
+    split.set_split_key(std::to_string(100 + i));
+    EXPECT_TRUE(cluster->Call(1, Rpc::kClusterSplitRange, split).ok());
+    ids.push_back(cluster->RangeOf(Full(split.split_key()))->range_id());
+  }
+  for (const uint64_t id : ids) cluster->reviews[id] = Quiet();
+  return ids;
+}
+
+void Pass(Duration time, FakeCluster* cluster) {
+  for (; time > Duration::zero(); time -= milliseconds(50)) cluster->Advance(milliseconds(50));
+}
+
+TEST(Autopilot, OneMergeBringsTheNextForward) {
+  FakeCluster cluster(3, WithAutopilot());
+  SplitInto(20, &cluster);
+  Pass(seconds(5), &cluster);
+  EXPECT_EQ(cluster.RangeCount(), 2u);
+}
+
+TEST(Autopilot, RangesThatAreTooLargeTogetherLeaveTheQuestionsToOthers) {
+  FakeCluster cluster(3, WithAutopilot());
+  const std::vector<uint64_t> ids = SplitInto(24, &cluster);
+  for (size_t i = 0; i < ids.size(); ++i) {
+    cluster.SetLeader(ids[i], 1 + i % 2);
+    if (i < 22) cluster.reviews[ids[i]].load.set_size_bytes(127 << 20);
+  }
+  cluster.reviews[ids[22]].load.set_size_bytes(2 << 20);
+  Pass(seconds(5), &cluster);
+  EXPECT_EQ(cluster.RangeCount(), 24u) << "the last two have merged";
+  const int asked = cluster.described_briefly;
+  Pass(seconds(30), &cluster);
+  EXPECT_LE(cluster.described_briefly, asked + 1);
+}
+
+//
+TEST(Autopilot, AStoreAsksForOneLargeCopyAtATime) {
+  FakeCluster cluster(4, WithAutopilot(), 3);
+  const std::vector<uint64_t> ids = SplitInto(4, &cluster);
+  cluster.reviews.clear();
+  for (const uint64_t right : {ids[1], ids[3]}) {
+    admin::v1::ChangeReplicasRequest change;
+    change.set_range_id(right);
+    change.set_add_store_id(4);
+    change.set_remove_store_id(3);
+    ASSERT_TRUE(cluster.Call(1, Rpc::kClusterChangeReplicas, change).ok());
+    cluster.TellObservers(right);
+  }
+  for (const uint64_t id : ids) {
+    cluster.reviews[id] = Quiet();
+    cluster.reviews[id].load.set_size_bytes(60 << 20);
+    cluster.reviews[id].load.set_writes_per_second(5);
+  }
+  Pass(seconds(3), &cluster);
+  int waiting = 0;
+  for (const uint64_t id : {ids[0], ids[1], ids[2]}) {
+    waiting +=
+        Describe(&cluster, id).decisions(0).reason().find("large neighbour") != std::string::npos;
+  }
+  EXPECT_EQ(waiting, 2);
+}
+
+//
+TEST(Autopilot, ThresholdsGrowOnlyOnceTheUpgradeIsFinished) {
+  for (const uint32_t version : {range::kGrowingRangesVersion - 1, range::kGrowingRangesVersion}) {
+    FrontOptions options = WithAutopilot(/*splits_max=*/4, /*merges_max=*/0);
+    options.directory_period = seconds(1);
+    options.upgrade.known_version = version;
+    FakeCluster cluster(3, options);
+    SplitInto(5, &cluster);
+    Pass(seconds(10), &cluster);
+    EXPECT_EQ(cluster.review_options.at(3).spreads[2].ranges,
+              version == range::kGrowingRangesVersion ? 5u : 1u);
+  }
+}
+
+//
+TEST(Autopilot, AStartingNodeDecidesNothingWithoutTheDirectory) {
+  FrontOptions options = WithAutopilot();
+  options.directory_period = seconds(1);
+  FakeCluster cluster(3, options);
+  cluster.held = {{2, 1}};
+  cluster.RestartFront(2);
+  cluster.review_options.clear();
+  Pass(seconds(10), &cluster);
+  EXPECT_FALSE(cluster.review_options.contains(2));
+  cluster.held.clear();
+  Pass(seconds(15), &cluster);
+  EXPECT_TRUE(cluster.review_options.contains(2));
 }
 
 TEST(ListLoads, GathersRangesAndDecisionsOfAllStoresThatAnswer) {

@@ -51,6 +51,20 @@ TEST(DirectoryCopy, TellsAChangeAsOnePageThatFollowersShare) {
   EXPECT_EQ(copy.RangeCount(), 2u);
 }
 
+TEST(DirectoryCopy, CountsTheRangesOfEachCollection) {
+  DirectoryCopy copy(Leader);
+  copy.Replace(Ranges(5), {});
+  storage::v1::MetaQueryResult changes;
+  for (uint64_t id = 1; id <= 3; ++id) *changes.add_ranges() = Range(id, 2);
+  changes.mutable_ranges(0)->set_collection_id(7);
+  changes.mutable_ranges(1)->set_dropped(true);
+  changes.add_gone_range_ids(4);
+  copy.Apply(changes);
+  EXPECT_EQ(copy.range_counts(), (std::map<uint64_t, uint64_t>{{0, 2}, {7, 1}}));
+  copy.Replace({}, {});
+  EXPECT_TRUE(copy.range_counts().empty());
+}
+
 TEST(DirectoryCopy, WhatIsKnownAlreadyIsNoChange) {
   DirectoryCopy copy(Leader);
   copy.Replace(Ranges(3), {});

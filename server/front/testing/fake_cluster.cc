@@ -220,7 +220,7 @@ FakeCluster::FakeCluster(uint64_t stores, FrontOptions options, uint64_t members
     : options_(options), members_(members == 0 ? stores : members) {
   now.boot = Instant(std::chrono::seconds(1));
   record_.set_cluster_id(99);
-  record_.set_cluster_version(range::kNewestClusterVersion);
+  record_.set_cluster_version(options.upgrade.known_version);
   for (uint64_t id = 1; id <= 2; ++id) {
     RangeDescriptor range;
     range.set_range_id(id);
