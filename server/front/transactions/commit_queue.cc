@@ -248,7 +248,7 @@ Task<> CommitQueue::Run(std::unique_ptr<Group> group) {
     std::erase_if(members, [](const auto& ballot) { return ballot->is_withdrawn; });
   }
   if (attempt == nullptr) co_return Release(group.get());
-  bool delays = is_single && is_done && group->is_in_series;
+  bool delays = is_single && is_done && group->is_in_series && group->number == last_group_;
   if (is_done) follows_until_ = scheduler_->now().boot + ResolveDelay(group->vote_time);
   if (delays) delays = co_await AwaitNextBallot(group.get());
   const bool committed = co_await attempt->CommitAtPrimary();

@@ -804,6 +804,15 @@ TEST_F(Series, SendTheirResolvesWithTheNextPrepares) {
   EXPECT_EQ(sent_[Operation::kResolve], 8);
 }
 
+TEST_F(Series, DelayNothingBesideOtherCommits) {
+  Commit(2, Txn("a=1 i=1"));
+  FakeCall& second = Start(2, Txn("b=1 j=1"));
+  Start(2, Txn("c=1 q=1"));
+  Await(second);
+  EXPECT_TRUE(IsUnderWay(Operation::kResolve, "b"));
+  Await(calls_.back());
+}
+
 TEST_F(Series, DelayNothingIfTheirKeysAreWrittenOrReadAgain) {
   for (int i = 0; i < 3; ++i) {
     Commit(2, Txn("a=1 i=1"));
