@@ -5,6 +5,7 @@ import re
 
 from tests.harness import network
 from tests.harness.callers import Caller
+from tests.harness.waiting import until
 from tests.system.backup.harness import Cluster, Test
 
 VALUE_BYTES = 1 << 20
@@ -26,10 +27,15 @@ class ValuesTest(Test):
             counters = pathlib.Path(f"/proc/{self.cluster.nodes.pid(0)}/io").read_text()
             return int(re.match(r"rchar: (\d+)", counters)[1])
 
-        before = read_bytes()
-        answer = self.caller.call(rpc, **fields)
-        self.assertLess(read_bytes() - before, bytes_max, rpc)
-        return answer
+        def try_call():
+            before = read_bytes()
+            answer = self.caller.call(rpc, **fields)
+            amounts.append(read_bytes() - before)
+            return amounts[-1] < bytes_max and [answer]
+
+        # The counter includes the node's background work, which ends. No call's values are cached.
+        amounts = []
+        return until(try_call, lambda: f"{rpc} to read under {bytes_max} bytes: {amounts}")[0]
 
     def expect_first_values(self, keys, bytes_max):
         gets = [dict(get=dict(key=key)) for key in keys]
