@@ -663,6 +663,9 @@ bool Store::SharesRangeWith(StoreId store) const { return impl_->peers.SharesRan
 std::vector<LedRange> Store::ListLed(const ClockReading& now) const {
   return ListLedRanges(impl_->replicas, now);
 }
+CopyReport Store::ReportCopies(const ClockReading& now) const {
+  return {impl_->outgoing.receivers().ListAdvancing(now.boot), impl_->incoming.ListRefused(now)};
+}
 std::vector<StoreId> Store::ListSupporting(const ClockReading& now) const {
   return impl_->watcher.ListSupporting(now);
 }

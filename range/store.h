@@ -206,6 +206,7 @@ class Store {
   std::vector<ReplicaStatus> ListReplicas(const ClockReading& now) const;
   // Returns the ranges led with a valid lease, sorted by id. It is cheaper than ListReplicas.
   std::vector<LedRange> ListLed(const ClockReading& now) const;
+  CopyReport ReportCopies(const ClockReading& now) const;
   // Returns the other stores that support this store's lease now, sorted by id.
   std::vector<StoreId> ListSupporting(const ClockReading& now) const;
   // Returns nullopt if this store has no replica of the range.

@@ -90,9 +90,14 @@ class SeparatingEngine final : public BlobEngine, private BlobValues {
   bool OutOfSpace() const override { return rows_->OutOfSpace(); }
   EngineDebt Debt() const override { return rows_->Debt(); }
   absl::StatusOr<std::unique_ptr<EngineIngest>> NewIngest(std::vector<KeySpan> spans) override;
+  bool HasRoomToStage(uint64_t bytes) const override { return rows_->HasRoomToStage(bytes); }
   absl::Status Ingest(EngineIngest* staged) override;
   uint64_t ApproximateBytes(absl::string_view begin, absl::string_view end) const override {
     return rows_->ApproximateBytes(begin, end) + sizes_.Sum(begin, end);
+  }
+  uint64_t ApproximateSeparatedBytes(absl::string_view begin,
+                                     absl::string_view end) const override {
+    return sizes_.Sum(begin, end);
   }
   BlobValues* blob() const override { return blob_; }
   // The sync comes first [C-2]. It shares the files, because `rows_` may flush when it is closed.

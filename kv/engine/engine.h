@@ -203,6 +203,8 @@ class Engine {
   // Begins to stage rows that will replace the contents of `spans`. The spans must ascend and be
   // disjoint (CHECK). Staged rows do not survive a restart. The engine must outlive the result.
   virtual absl::StatusOr<std::unique_ptr<EngineIngest>> NewIngest(std::vector<KeySpan> spans) = 0;
+  // Returns false if staging would run out of disk before it has written this much more.
+  virtual bool HasRoomToStage(uint64_t /*bytes*/) const { return true; }
   // Atomically replaces the contents of the spans by the staged rows. On return, these rows and all
   // earlier writes are visible and durable. RESOURCE_EXHAUSTED means that the disk is full and
   // nothing changed, so the call may be repeated. ABORTED means that nothing changed and the staged
@@ -211,6 +213,11 @@ class Engine {
   virtual absl::Status Ingest(EngineIngest* staged) = 0;
   // Estimates the size of the rows in [begin, end).
   virtual uint64_t ApproximateBytes(absl::string_view begin, absl::string_view end) const = 0;
+  // Estimates the part of that which lies in blob files. A view returns 0.
+  virtual uint64_t ApproximateSeparatedBytes(absl::string_view /*begin*/,
+                                             absl::string_view /*end*/) const {
+    return 0;
+  }
 
   // Returns null unless this engine separates values. See blob_values.h.
   virtual BlobValues* blob() const { return nullptr; }

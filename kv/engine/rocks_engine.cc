@@ -353,6 +353,12 @@ class RocksEngine : public Engine {
         std::make_unique<RocksIngest>(options, prefix, leave_free_bytes_, std::move(spans)));
   }
 
+  bool HasRoomToStage(uint64_t bytes) const override {
+    uint64_t free = 0;
+    if (!files_.staging_env->GetFreeSpace(db_->GetName(), &free).ok()) return true;
+    return free >= leave_free_bytes_ && free - leave_free_bytes_ >= bytes;
+  }
+
   // Earlier writes are flushed first, so that a crash leaves a prefix of all changes. Otherwise a
   // range's snapshot could survive a crash that loses the split which created the range.
   absl::Status Ingest(EngineIngest* staged) override {

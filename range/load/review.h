@@ -31,6 +31,8 @@ struct SplitVerdict {
   // No threshold is exceeded: the verdict is about relief for the store. Such a reason without a
   // split does not stand against a merge.
   bool for_relief = false;
+  // The range is also split at these keys, which ascend behind `split_key`.
+  std::vector<std::string> further_keys{};
 };
 
 // Whether a store would gain from giving load to another (range/types/headroom.h).
@@ -38,6 +40,7 @@ struct StoreStrain {
   bool near_limit = false;
   bool relievable = false;  // It is near its limit, and another store has room.
   std::string text;         // Says so, or why not, as a clause. Empty: nothing is measured.
+  std::vector<uint64_t> relieving_stores{};  // These have that room.
 };
 
 // How the ranges of a collection are spread, from which their size threshold follows.

@@ -9,6 +9,7 @@
 #include "api/text/amounts.h"
 #include "kv/types/survey.h"
 #include "range/load/figures.h"
+#include "range/load/relief_cuts.h"
 #include "range/types/descriptor.h"
 
 namespace rasputin::range {
@@ -22,6 +23,8 @@ constexpr uint64_t kTailSizePercent = 20;
 
 // A range with less of its store's load is not split for relief, because moving it whole will do.
 constexpr double kReliefShareMin = 0.35;
+// From this share on, a hot interval is still cut out. The parts then have too much load to merge.
+constexpr double kCutOutShareMin = 0.25;
 // Nothing is said about a range with less of its store's load, which bounds the reasons per store.
 constexpr double kReportedShareMin = 0.1;
 // On a store that needs no relief, a range gets a reason only if it is so many times busy.
@@ -82,6 +85,7 @@ std::string Obstacle(const RangeDescriptor& range) {
 struct Place {
   std::string key;
   std::string text;
+  std::vector<std::string> further_keys{};
 };
 
 bool Legal(const RangeDescriptor& range, const std::string& key) {
@@ -205,10 +209,10 @@ Place PlaceForRelief(const SplitInput& input, const SplitThresholds& thresholds,
                      const SplitRules& rules) {
   using Kind = LoadDivision::Kind;
   if (!input.strain->relievable) return {"", input.strain->text};
-  if (input.store_share < kReliefShareMin) {
-    return {"", absl::StrCat("that is only ", FormatShare(input.store_share),
-                             " of its store's load, so it can be moved whole")};
-  }
+  const Place whole = {"", absl::StrCat("that is only ", FormatShare(input.store_share),
+                                        " of its store's load, so it can be moved whole")};
+  const bool divides = input.store_share >= kReliefShareMin;
+  if (input.store_share < kCutOutShareMin) return whole;
   if (std::string wait = WhyNotNow(input, rules); !wait.empty()) return {"", std::move(wait)};
   // Both halves would inherit the learner, and could not be moved until it has been removed.
   const auto& replicas = input.descriptor->replicas();
@@ -216,6 +220,11 @@ Place PlaceForRelief(const SplitInput& input, const SplitThresholds& thresholds,
     return {"", "one of its replicas is being moved"};
   }
   const LoadDivision division = DivisionOf(input);
+  if (division.kind == Kind::kBalanced) {
+    const auto [keys, text] = FindReliefCuts(input, divides);
+    if (!keys.empty()) return {keys.front(), text, {keys.begin() + 1, keys.end()}};
+  }
+  if (!divides) return whole;
   if (division.kind == Kind::kTail || division.kind == Kind::kHead) {
     return {"",
             "they move along the keys, so one half would get them all; keys that do not grow in "
@@ -248,7 +257,7 @@ SplitVerdict DecideRelief(const SplitInput& input, const SplitThresholds& thresh
   return {split, place.key,
           absl::StrCat("it serves ", FormatCount(input.recent->requests()), " requests/s, ",
                        split ? input.strain->text + ": " : "but ", place.text),
-          /*for_relief=*/true};
+          /*for_relief=*/true, place.further_keys};
 }
 
 }  // namespace

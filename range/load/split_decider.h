@@ -37,6 +37,8 @@ struct SplitInput {
   // Moves a full key to the nearest one that the collection's type allows [C-9]. It is null if
   // every key is allowed.
   std::function<std::string(const std::string&)> round;
+  // Estimates the range's data before a full key. It may be null.
+  std::function<uint64_t(const std::string&)> bytes_before;
 };
 
 // A quiet range has neither verdict nor reason, and nor has one that stays whole [E-17]. Any other

@@ -59,8 +59,9 @@ bool HasRequiredLabels(const PlacementStore& store, const PlacementCollection& c
                        collection.required_labels.end());
 }
 
-bool IsTight(const PlacementStore& store) {
-  return store.available_bytes * 20 < store.capacity_bytes;
+bool IsTight(const PlacementStore& store, uint64_t coming_bytes) {
+  return store.capacity_bytes != 0 &&
+         store.available_bytes * 20 < store.capacity_bytes + coming_bytes * 20;
 }
 
 bool IsPreferredLeader(const PlacementStore& store, const PlacementCollection& collection) {

@@ -28,8 +28,9 @@ size_t CountNodes(const std::vector<PlacementStore>& stores);
 bool HasRequiredLabels(const PlacementStore& store, const PlacementCollection& collection);
 // Returns false for all stores if the collection has no preference.
 bool IsPreferredLeader(const PlacementStore& store, const PlacementCollection& collection);
-// Returns whether less than a twentieth of the store's disk is free.
-bool IsTight(const PlacementStore& store);
+// Returns whether less than a twentieth of the store's disk is free, once `coming_bytes` are
+// written.
+bool IsTight(const PlacementStore& store, uint64_t coming_bytes = 0);
 // An even number of voters costs a copy and survives no more losses. 0 stays 0.
 uint32_t RoundDownToOdd(size_t count);
 

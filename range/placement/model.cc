@@ -64,12 +64,6 @@ bool Holds(const StoreSet& set, uint32_t store) {
   return std::binary_search(set.begin(), set.end(), store);
 }
 
-// A learner that has its snapshot takes no further room.
-uint64_t BytesToCopy(const PlacementModel::Range& range, uint32_t store) {
-  const bool copied = Holds(range.learners, store) && !Holds(range.lagging, store);
-  return copied ? 0 : range.view->size_bytes;
-}
-
 double PreferenceRise(const PlacementModel::Range& range, uint32_t store, double replicas) {
   if (range.preference == nullptr) return 0;
   const auto held = range.preference->replicas.find(store);
@@ -169,8 +163,8 @@ void PlacementModel::AddUnderWay(const PlacementSnapshot& snapshot,
   for (const PlacementMove& move : snapshot.under_way) {
     const uint32_t from = move.from.IsSet() ? StoreOf(move.from) : kNoStore;
     const uint32_t to = move.to.IsSet() ? StoreOf(move.to) : kNoStore;
-    TakeSlot(move.kind, from, to);
     const auto at = by_id.find(move.range);
+    TakeSlot(move.kind, at != by_id.end() && IsLarge(*ranges_[at->second].view), from, to);
     if (at == by_id.end()) continue;
     Range& range = ranges_[at->second];
     range.busy = true;
@@ -307,10 +301,27 @@ bool PlacementModel::Allows(const Range& range, uint32_t store) const {
 }
 
 bool PlacementModel::Takes(const Range& range, uint32_t store, MoveCause cause) const {
+  return stores_[store].active && Allows(range, store) && HasRoom(range, store, cause);
+}
+
+// A learner takes no further room once it has its snapshot. While that arrives, it has taken a
+// part, and its store has checked the whole.
+uint64_t PlacementModel::BytesToCopy(const Range& range, uint32_t store) const {
+  const bool has_room = Holds(range.learners, store) &&
+                        (!Holds(range.lagging, store) || range.view->learner_advances);
+  return has_room ? 0 : range.view->size_bytes;
+}
+
+bool PlacementModel::HasRefused(const Range& range, uint32_t store) const {
+  return std::ranges::count(range.view->refused_by, stores_[store].id) > 0;
+}
+
+bool PlacementModel::HasRoom(const Range& range, uint32_t store, MoveCause cause) const {
+  if (HasRefused(range, store)) return false;
   const Store& state = stores_[store];
-  if (!state.active || !Allows(range, store)) return false;
-  if (!state.tight) return true;
-  const uint64_t needed = kRepairLeavesFreeBytes + state.bytes_in + BytesToCopy(range, store);
+  const uint64_t coming = state.bytes_in + BytesToCopy(range, store);
+  if (!IsTight(*state.view, coming)) return true;
+  const uint64_t needed = kRepairLeavesFreeBytes + coming;
   return cause <= MoveCause::kFactor && state.view->available_bytes >= needed;
 }
 
@@ -412,30 +423,34 @@ double PlacementModel::LeadGain(const Range& range, uint32_t from, uint32_t to) 
          led_demand_.Gain(a.led_demand, b.led_demand, range.demand);
 }
 
-double PlacementModel::HoldRise(const Range& range, uint32_t to) const {
-  const Store& b = stores_[to];
-  return replicas_.Rise(b.replicas, 1) + PreferenceRise(range, to, 1) +
-         bytes_.Rise(b.bytes, static_cast<double>(range.view->size_bytes)) +
-         demand_.Rise(b.demand, range.replica_demand);
+double PlacementModel::HoldRise(const Range& range, uint32_t store, double replicas) const {
+  const Store& s = stores_[store];
+  return replicas_.Rise(s.replicas, replicas) + PreferenceRise(range, store, replicas) +
+         bytes_.Rise(s.bytes, replicas * static_cast<double>(range.view->size_bytes)) +
+         demand_.Rise(s.demand, replicas * range.replica_demand);
 }
 
-bool PlacementModel::HasSlot(MoveKind kind, uint32_t from, uint32_t to) const {
-  if (kind == MoveKind::kTransferLease) return transfers_ < rules_.transfers_max;
-  if (moves_ >= rules_.moves_max) return false;
-  if (from != kNoStore && !stores_[from].dead && stores_[from].moves_out >= rules_.moves_out_max) {
+bool PlacementModel::HasSlot(MoveKind kind, const Range& range, uint32_t from, uint32_t to) const {
+  if (kind == MoveKind::kTransferLease) return HasTransferSlot();
+  // A removal copies nothing.
+  const bool is_large = to != kNoStore && IsLarge(*range.view);
+  if (!moves_.Admits(is_large, rules_.moves_max)) return false;
+  if (from != kNoStore && !stores_[from].dead &&
+      !stores_[from].moves_out.Admits(is_large, rules_.moves_out_max)) {
     return false;
   }
-  return to == kNoStore || stores_[to].moves_in < rules_.moves_in_max;
+  return to == kNoStore || stores_[to].moves_in.Admits(is_large, rules_.moves_in_max);
 }
 
-void PlacementModel::TakeSlot(MoveKind kind, uint32_t from, uint32_t to) {
+void PlacementModel::TakeSlot(MoveKind kind, bool is_large, uint32_t from, uint32_t to) {
   if (kind == MoveKind::kTransferLease) {
     ++transfers_;
     return;
   }
-  ++moves_;
-  if (from != kNoStore) ++stores_[from].moves_out;
-  if (to != kNoStore) ++stores_[to].moves_in;
+  is_large &= to != kNoStore;
+  moves_.Add(is_large);
+  if (from != kNoStore) stores_[from].moves_out.Add(is_large);
+  if (to != kNoStore) stores_[to].moves_in.Add(is_large);
 }
 
 void PlacementModel::Apply(MoveKind kind, size_t range_index, uint32_t from, uint32_t to) {

@@ -16,6 +16,7 @@
 #include "range/placement/copysets.h"
 #include "range/placement/snapshot.h"
 #include "range/placement/spread.h"
+#include "range/types/store_summary.h"
 
 namespace rasputin::range {
 
@@ -24,8 +25,24 @@ inline constexpr size_t kNoRange = SIZE_MAX;
 // A repair leaves this much free on a tight disk, for the store's writes and compactions.
 inline constexpr uint64_t kRepairLeavesFreeBytes = uint64_t{4} << 30;
 
+inline bool IsLarge(const PlacementRange& range) { return range.size_bytes > kSmallRangeBytes; }
+
 class PlacementModel {
  public:
+  // Counts the changes of members that share a limit.
+  struct Moves {
+    uint32_t all = 0;
+    uint32_t large = 0;
+
+    bool Admits(bool is_large, uint32_t limit) const {
+      return all < limit || (!is_large && large > 0 && all == large);
+    }
+    void Add(bool is_large) {
+      ++all;
+      large += is_large ? 1 : 0;
+    }
+  };
+
   struct Store {
     consensus::StoreId id;
     const PlacementStore* view = nullptr;  // Null: not on the list of stores.
@@ -37,8 +54,8 @@ class PlacementModel {
     bool steady = false;                   // Active, and not just back: it takes part in balance.
     bool leaving = false;                  // Decommissioned.
     bool draining = false;                 // Decommissioned or drained.
-    uint32_t moves_in = 0;
-    uint32_t moves_out = 0;
+    Moves moves_in;
+    Moves moves_out;
     uint64_t bytes_in = 0;  // Of the copies that are under way or planned.
     double replicas = 0;
     double bytes = 0;
@@ -110,9 +127,12 @@ class PlacementModel {
   bool LosesPreferredVoter(const Range& range, uint32_t from, uint32_t to) const;
   // Whether the labels let balance hand the leadership to this voter.
   bool AllowsHandover(const Range& range, uint32_t to) const;
-  // Whether the store may get a replica of the range for this cause. A twentieth of a large disk is
-  // much room, so a tight store still gets what must be placed somewhere, if that fits.
+  // Whether the store may get a replica of the range for this cause.
   bool Takes(const Range& range, uint32_t store, MoveCause cause) const;
+  // Whether its disk has room for that. It must not become tight. But a twentieth of a large
+  // disk is much, so what must be placed somewhere only has to leave kRepairLeavesFreeBytes.
+  bool HasRoom(const Range& range, uint32_t store, MoveCause cause) const;
+  bool HasRefused(const Range& range, uint32_t store) const;
   // Whether a sibling of `to` holds a voter of the range, other than the one at `from`.
   bool HasSiblingVoter(const Range& range, uint32_t from, uint32_t to) const;
   // Whether the move would take the range's only voter to another node, which balance never does.
@@ -136,13 +156,15 @@ class PlacementModel {
   // What a move lowers the cost by.
   double HoldGain(const Range& range, uint32_t from, uint32_t to) const;
   double LeadGain(const Range& range, uint32_t from, uint32_t to) const;
-  double HoldRise(const Range& range, uint32_t to) const;
+  // What one more replica of the range raises the store's cost by, or with -1 one less.
+  double HoldRise(const Range& range, uint32_t store, double replicas = 1) const;
   // The part of HoldGain that comes from numbers of replicas.
   double CountGain(const Range& range, uint32_t from, uint32_t to) const;
 
   // Whether the limits allow one more move.
-  bool HasSlot(MoveKind kind, uint32_t from, uint32_t to) const;
-  void TakeSlot(MoveKind kind, uint32_t from, uint32_t to);
+  bool HasSlot(MoveKind kind, const Range& range, uint32_t from, uint32_t to) const;
+  bool HasTransferSlot() const { return transfers_ < rules_.transfers_max; }
+  void TakeSlot(MoveKind kind, bool is_large, uint32_t from, uint32_t to);
   // Carries the move out in thought; the range is busy from here on.
   void Apply(MoveKind kind, size_t range, uint32_t from, uint32_t to);
   // Counts a replica at `to` instead of `from`, because a later plan will move it there.
@@ -159,6 +181,7 @@ class PlacementModel {
                 const std::map<consensus::RangeId, size_t>& by_id);
   void AddPreferences();
   void Sum();
+  uint64_t BytesToCopy(const Range& range, uint32_t store) const;
   void Hold(const Range& range, uint32_t store, double sign);
 
   const PlacementRules& rules_;
@@ -177,7 +200,7 @@ class PlacementModel {
   Balance led_demand_;
   bool is_strained_ = false;
   consensus::Duration since_copy_ = consensus::Duration::max();
-  uint32_t moves_ = 0;
+  Moves moves_;
   uint32_t transfers_ = 0;
 };
 

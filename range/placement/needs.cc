@@ -3,7 +3,6 @@
 #include "range/placement/needs.h"
 
 #include <algorithm>
-#include <chrono>
 #include <optional>
 #include <tuple>
 
@@ -37,9 +36,12 @@ Misplaced FindMisplaced(const PlacementModel& model, const Range& range) {
   Misplaced found;
   for (const uint32_t store : range.voters) {
     const Store& state = model.stores()[store];
+    const bool is_stuck = model.HasRefused(range, store) &&
+                          std::binary_search(range.lagging.begin(), range.lagging.end(), store);
     const MoveCause cause = state.dead                    ? MoveCause::kDeadStore
                             : !model.Allows(range, store) ? MoveCause::kConstraint
                             : state.leaving               ? MoveCause::kDecommission
+                            : is_stuck                    ? MoveCause::kNoRoom
                                                           : MoveCause::kBalance;
     if (cause < found.cause) found = {store, cause};
   }
@@ -201,14 +203,14 @@ uint32_t FindVoterToBringOver(const PlacementModel& model, const Range& range) {
   return best;
 }
 
-// An operator or an earlier controller may still be moving the range, and a copy cannot resume.
-// By default it is at least eight times as fast as this, which leaves time for catching up.
+// An operator may still be moving the range, and a copy cannot resume. A large copy that is
+// whole is also kept while a voter is away, because it may have to replace that one.
 bool IsLeftOver(const PlacementModel& model, const Range& range, uint32_t learner) {
-  constexpr uint64_t kCopiedBytesPerSecond = 4 << 20;
   const Store& store = model.stores()[learner];
-  const std::chrono::seconds copying(store.answers ? range.view->size_bytes / kCopiedBytesPerSecond
-                                                   : 0);
-  return store.leaving || range.view->learner_for >= model.rules().leftover_after + copying;
+  if (store.leaving || model.HasRefused(range, learner)) return true;
+  const bool is_spare = IsLarge(*range.view) && store.active && !AllAnswer(model, range) &&
+                        !std::binary_search(range.lagging.begin(), range.lagging.end(), learner);
+  return !is_spare && range.view->learner_for >= model.rules().leftover_after;
 }
 
 // A preference that has changed since the last return need not wait.
@@ -285,7 +287,7 @@ bool IsSettled(const PlacementModel& model, const Range& range) {
 }
 
 bool MayMoveFreely(const PlacementModel& model, const Range& range) {
-  if (!IsSettled(model, range)) return false;
+  if (!IsSettled(model, range) || range.view->is_unmeasured) return false;
   if (range.view->since_move >= model.rules().move_pause) return true;
   if (range.view->since_move < model.rules().relief_pause || range.demand <= 0) return false;
   // A keyspace keeps the leader that `etcdctl move-leader` has chosen.
@@ -330,7 +332,11 @@ std::vector<PlacementNeed> FindNeeds(const PlacementModel& model, size_t index,
     needs.push_back({MoveKind::kRemove, MoveCause::kLeftover, index, *leftover});
   }
   if (range.align_with != kNoRange) {
-    const bool settled = needs.empty() && misplaced.store == kNoStore && range.learners.empty();
+    // An earlier controller may have begun the next step.
+    const bool settled = needs.empty() && misplaced.store == kNoStore &&
+                         std::ranges::all_of(range.learners, [&](uint32_t store) {
+                           return HoldsLeft(model, range, store);
+                         });
     if (settled) add(NeedOfPair(model, index));
   } else if (needs.empty() && misplaced.store == kNoStore && MayMoveFreely(model, range)) {
     const uint32_t from = FindBadlySpread(model, range);

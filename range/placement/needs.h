@@ -25,6 +25,7 @@ struct PlacementObstacles {
   uint64_t without_majority = 0;
   uint64_t without_target = 0;
   uint64_t constrained = 0;  // Of those without target: for want of stores with the labels.
+  uint64_t too_large = 0;    // Of those without target: a store would do if it had more room.
   uint64_t below_factor = 0;
   uint64_t waiting = 0;        // For a voter that lags, before another one may leave.
   uint64_t led_elsewhere = 0;  // No store that their collections prefer can lead them now.

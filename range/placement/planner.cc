@@ -54,6 +54,11 @@ class Planner {
   void PlanNeeds();
   // False: there is no target for it.
   bool PlanNeed(const PlacementNeed& need);
+  // Lets a leftover learner that has its copy replace a voter, if that is better than
+  // removing it. Returns false if not.
+  bool KeepCopy(size_t index, uint32_t learner);
+  // Returns whether a store could meet the need if its disk had more room.
+  bool LacksOnlyRoom(const Range& range, const PlacementNeed& need) const;
   uint32_t PickTarget(const PlacementNeed& need);
   uint32_t PickLeader(const Range& range) const;
   bool MayHold(const Range& range, MoveCause cause, uint32_t from, uint32_t to) const;
@@ -85,6 +90,8 @@ class Planner {
   PlacementObstacles obstacles_;
   std::set<size_t> moving_whole_;  // The model counts these ranges as if they had arrived.
   bool repairs_left_ = false;      // Some need is planned, or waits for a place.
+  // A large range waits for a slot, so balance goes on only with small ones that are busy.
+  bool only_relieves_ = false;
 };
 
 PlacementPlan Planner::Plan() {
@@ -127,12 +134,12 @@ bool Planner::PlanNeed(const PlacementNeed& need) {
   if (need.kind != MoveKind::kTransferLease && !align) repairs_left_ = true;
   // A zone that comes back calls for thousands of handovers, which must not crowd repairs out.
   const bool queues = need.cause == MoveCause::kPreference &&
-                      need.kind == MoveKind::kTransferLease &&
-                      !model_.HasSlot(need.kind, kNoStore, kNoStore);
+                      need.kind == MoveKind::kTransferLease && !model_.HasTransferSlot();
   if (queues || plan_.moves.size() >= kMovesListedMax) {
     ++plan_.moves_unlisted;
     return true;
   }
+  if (need.cause == MoveCause::kLeftover && KeepCopy(need.range, need.from)) return true;
   uint32_t to = kNoStore;
   if (need.kind == MoveKind::kTransferLease) {
     to = PickLeader(range);
@@ -150,8 +157,42 @@ bool Planner::PlanNeed(const PlacementNeed& need) {
   const bool constrained =
       range.collection != nullptr && !range.collection->required_labels.empty();
   if (constrained) ++obstacles_.constrained;
+  if (LacksOnlyRoom(range, need)) ++obstacles_.too_large;
   // A requirement that no store meets may stand for ever, and must not hold up other collections.
   if (need.cause == MoveCause::kConstraint) repairs_left_ = others_left;
+  return false;
+}
+
+bool Planner::KeepCopy(size_t index, uint32_t learner) {
+  const Range& range = model_.ranges()[index];
+  if (!IsLarge(*range.view) || range.paired || !range.lagging.empty()) return false;
+  if (!std::ranges::all_of(range.voters, [&](uint32_t id) { return model_.stores()[id].active; }))
+    return false;
+  uint32_t best = kNoStore;
+  auto best_key = std::pair(model_.Spread(range, kNoStore, kNoStore),
+                            model_.HoldRise(range, learner, -1) - kGainMin);
+  for (const uint32_t from : range.voters) {
+    if (from == range.leader || !model_.MayBalance(range, from, learner)) continue;
+    const auto key =
+        std::pair(model_.Spread(range, from, learner), model_.HoldRise(range, from, -1));
+    if (key >= best_key) continue;
+    best = from;
+    best_key = key;
+  }
+  if (best == kNoStore) return false;
+  Emit(MoveKind::kReplace, MoveCause::kBalance, index, best, learner);
+  return true;
+}
+
+bool Planner::LacksOnlyRoom(const Range& range, const PlacementNeed& need) const {
+  for (uint32_t to = 0; to < model_.stores().size(); ++to) {
+    const bool votes = std::binary_search(range.voters.begin(), range.voters.end(), to);
+    if (votes && (need.cause != MoveCause::kNoRoom || to != need.from)) continue;
+    if (model_.stores()[to].active && model_.Allows(range, to) &&
+        !model_.HasRoom(range, to, need.cause)) {
+      return true;
+    }
+  }
   return false;
 }
 
@@ -169,10 +210,11 @@ uint32_t Planner::PickTarget(const PlacementNeed& need) {
     const bool begun = std::binary_search(range.learners.begin(), range.learners.end(), to);
     const bool apart = range.align_with != kNoRange && !HoldsLeft(model_, range, to);
     return std::make_tuple(
-        model_.stores()[to].tight, !begun, apart, model_.Spread(range, need.from, to),
-        !model_.HasPreferredVoter(range, need.from, to), lanes_.CountStrays(range, need.from, to),
+        !model_.HasRoom(range, to, MoveCause::kBalance), !begun, apart,
+        model_.Spread(range, need.from, to), !model_.HasPreferredVoter(range, need.from, to),
+        lanes_.CountStrays(range, need.from, to),
         static_cast<int64_t>(model_.HoldRise(range, to) / kRiseStep),
-        !model_.HasSlot(need.kind, need.from, to), model_.CopysetCost(range, need.from, to),
+        !model_.HasSlot(need.kind, range, need.from, to), model_.CopysetCost(range, need.from, to),
         model_.Fill(model_.stores()[to]));
   };
   for (uint32_t to = 0; to < model_.stores().size(); ++to) {
@@ -218,8 +260,8 @@ void Planner::Emit(MoveKind kind, MoveCause cause, size_t range, uint32_t from, 
   if (from != kNoStore) move.from = model_.stores()[from].id;
   if (to != kNoStore) move.to = model_.stores()[to].id;
   move.reason = ExplainMove(model_, kind, cause, range, from, to);
-  move.start = model_.HasSlot(kind, from, to);
-  if (move.start) model_.TakeSlot(kind, from, to);
+  move.start = model_.HasSlot(kind, model_.ranges()[range], from, to);
+  if (move.start) model_.TakeSlot(kind, IsLarge(*model_.ranges()[range].view), from, to);
   model_.Apply(kind, range, from, to);
   plan_.moves.push_back(std::move(move));
 }
@@ -264,8 +306,7 @@ Candidate Planner::FindTransfer(uint32_t uneven) const {
 
 void Planner::RelieveStores() {
   for (uint32_t from = 0; from < model_.stores().size(); ++from) {
-    while (model_.HasSlot(MoveKind::kTransferLease, kNoStore, kNoStore) &&
-           plan_.moves.size() < kMovesListedMax) {
+    while (model_.HasTransferSlot() && plan_.moves.size() < kMovesListedMax) {
       const std::optional<ReliefMove> move = FindRelief(model_, from);
       if (!move.has_value()) break;
       Emit(MoveKind::kTransferLease, MoveCause::kBalance, move->range, from, move->to);
@@ -274,8 +315,7 @@ void Planner::RelieveStores() {
 }
 
 void Planner::BalanceLeaders() {
-  while (model_.HasSlot(MoveKind::kTransferLease, kNoStore, kNoStore) &&
-         plan_.moves.size() < kMovesListedMax) {
+  while (model_.HasTransferSlot() && plan_.moves.size() < kMovesListedMax) {
     Candidate best;
     for (const uint32_t uneven : UnevenStores(&PlacementModel::LeadCost)) {
       best = FindTransfer(uneven);
@@ -306,7 +346,8 @@ std::vector<Candidate> Planner::FindReplacements(uint32_t uneven) const {
   for (size_t i = 0; i < model_.ranges().size(); ++i) {
     const Range& range = model_.ranges()[i];
     if (!MayMoveFreely(model_, range) || moving_whole_.contains(i)) continue;
-    if (AddRangeMoves(i, uneven, &found)) continue;
+    if (only_relieves_ && (IsLarge(*range.view) || range.demand <= 0)) continue;
+    if (AwaitsCut(model_, range) || AddRangeMoves(i, uneven, &found)) continue;
     if (std::binary_search(range.voters.begin(), range.voters.end(), uneven)) {
       for (uint32_t to = 0; to < model_.stores().size(); ++to) consider(i, uneven, to);
     } else {
@@ -359,7 +400,7 @@ void Planner::GoOnWithRangeMoves() {
     const bool hands_over = from == range.leader && !IsOnlyPreferredLeader(model_, range);
     const uint32_t leader = hands_over ? PickLeader(range) : kNoStore;
     const MoveKind kind = leader == kNoStore ? MoveKind::kReplace : MoveKind::kTransferLease;
-    if (IsSettled(model_, range) && model_.HasSlot(kind, from, to)) {
+    if (IsSettled(model_, range) && model_.HasSlot(kind, range, from, to)) {
       Emit(kind, MoveCause::kBalance, i, from, leader == kNoStore ? to : leader);
       plan_.moves.back().reason = "its replicas move together, so that each store has few peers";
       if (leader == kNoStore) move->steps.erase(move->steps.begin());
@@ -402,9 +443,14 @@ void Planner::BalanceReplicas() {
     }
     if (candidates.empty()) return;
     const Candidate best = PickReplacement(candidates);
-    if (!model_.HasSlot(MoveKind::kReplace, best.from, best.to)) return;
+    const Range& range = model_.ranges()[best.range];
+    if (!model_.HasSlot(MoveKind::kReplace, range, best.from, best.to)) {
+      if (!IsLarge(*range.view) || !model_.is_strained() || std::exchange(only_relieves_, true))
+        return;
+      continue;
+    }
     Emit(MoveKind::kReplace, MoveCause::kBalance, best.range, best.from, best.to);
-    for (const auto& [from, to] : best.rest) model_.Expect(model_.ranges()[best.range], from, to);
+    for (const auto& [from, to] : best.rest) model_.Expect(range, from, to);
   }
 }
 
@@ -424,7 +470,7 @@ void Planner::Report() {
   }
   for (size_t i = 0; i < model_.stores().size(); ++i) {
     const Store& store = model_.stores()[i];
-    if (store.view != nullptr && store.leaving && !holds[i] && store.moves_in == 0) {
+    if (store.view != nullptr && store.leaving && !holds[i] && store.moves_in.all == 0) {
       plan_.retire.push_back(store.id);
     }
   }

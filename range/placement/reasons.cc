@@ -97,6 +97,10 @@ std::string ExplainMove(const PlacementModel& model, MoveKind kind, MoveCause ca
     case MoveCause::kDecommission:
       text = CauseOfStore(model.stores()[from], cause);
       break;
+    case MoveCause::kNoRoom:
+      text = absl::StrCat("the replica on store ", model.stores()[from].id.value(),
+                          " needs a full copy, for which its disk has no room");
+      break;
     case MoveCause::kFactor:
       text = absl::StrCat("it has ", Counted(static_cast<double>(one.voters.size()), "voter"),
                           " and is to have ", one.factor);
@@ -108,8 +112,10 @@ std::string ExplainMove(const PlacementModel& model, MoveKind kind, MoveCause ca
       break;
     case MoveCause::kLeftover:
       text = absl::StrCat("the learner on store ", model.stores()[from].id.value(),
-                          " was left by a change that broke off ", Seconds(one.view->learner_for),
-                          " s ago");
+                          model.HasRefused(one, from)
+                              ? " has no room for its copy"
+                              : absl::StrCat(" was left by a change that broke off ",
+                                             Seconds(one.view->learner_for), " s ago"));
       break;
     case MoveCause::kPreference:
       text =
@@ -144,7 +150,8 @@ std::vector<std::string> ExplainObstacles(const PlacementModel& model,
         Ranges(obstacles.without_target), " (one is ", obstacles.example_without_target.value(),
         ") should leave a store, and no other store can take a replica",
         obstacles.constrained > 0 ? " and has the labels that are required" : "",
-        ": add a store, or start one that is missing"));
+        obstacles.too_large > 0 ? ": free space, enlarge a disk or add a store"
+                                : ": add a store, or start one that is missing"));
   }
   if (obstacles.waiting > 0) {
     texts.push_back(absl::StrCat(Ranges(obstacles.waiting), " (one is ",

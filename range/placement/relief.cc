@@ -24,6 +24,8 @@ constexpr double kTargetLevelMax = 0.9;
 // close a gap of this part of the mean load, or each copy would call for the next.
 constexpr consensus::Duration kCopyDistortsFor = std::chrono::seconds(30);
 constexpr double kDistortedGapMin = 0.6;
+// A leader measures for some seconds, and may then wait for moves that are under way.
+constexpr consensus::Duration kCutComesWithin = std::chrono::seconds(40);
 
 const ProcessorLoad* ProcessorOf(const PlacementModel& model, uint32_t store) {
   const PlacementStore* view = model.stores()[store].view;
@@ -85,6 +87,12 @@ std::optional<ReliefMove> FindRelief(const PlacementModel& model, uint32_t from)
     }
   }
   return best;
+}
+
+bool AwaitsCut(const PlacementModel& model, const Range& range) {
+  if (!IsLarge(*range.view) || range.demand <= 0 || range.leader == kNoStore) return false;
+  const PlacementStore* leader = model.stores()[range.leader].view;
+  return leader != nullptr && leader->near_limit_for < kCutComesWithin;
 }
 
 // A range may only look idle, between two loads or just after a split. On another machine it does

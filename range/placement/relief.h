@@ -26,6 +26,10 @@ bool CanRelieve(const PlacementModel& model, uint32_t from, uint32_t to);
 // capacities. Returns nullopt if none would help.
 std::optional<ReliefMove> FindRelief(const PlacementModel& model, uint32_t from);
 
+// Returns true for a large, busy range whose leader has only just come near its limit. That
+// store may still cut out a hot interval, which a copy of the whole would delay for minutes.
+bool AwaitsCut(const PlacementModel& model, const PlacementModel::Range& range);
+
 // These return false for a move towards evenness that would only spread load without need.
 bool MayBalanceLeader(const PlacementModel& model, const PlacementModel::Range& range, uint32_t to);
 bool MayBalanceReplica(const PlacementModel& model, const PlacementModel::Range& range,

@@ -43,6 +43,8 @@ struct PlacementStore {
   uint64_t capacity_bytes = 0;  // Of its disk; 0: not known.
   uint64_t available_bytes = 0;
   std::optional<type::v1::ProcessorLoad> processor;
+  // While it is near the limit of its processors, this says for how long.
+  consensus::Duration near_limit_for = consensus::Duration::max();
   double peak_requests_per_second = 0;  // Of the last five minutes.
 };
 
@@ -63,6 +65,8 @@ struct PlacementRange {
   consensus::StoreId leader;  // 0: not known.
   // Its voters are changing, or it is being merged: nothing about it is changed now.
   bool blocked = false;
+  // It is a part of a large, busy range that has just been split. Its load and size are guesses.
+  bool is_unmeasured = false;
   // Its collection sets a load threshold; see PlacementRules::spreads_load.
   bool spreads_load = false;
   // It may be very large, so balance copies it only if no other range will do [E-17].
@@ -71,6 +75,8 @@ struct PlacementRange {
   bool follows_meta = false;
   // Stores whose replica of it lacks what only a snapshot can bring.
   std::vector<consensus::StoreId> lagging;
+  // These stores lack the room for a copy of it, by their own word.
+  std::vector<consensus::StoreId> refused_by;
   // As its leader measured them; 0: nothing, or not known.
   uint64_t size_bytes = 0;
   double requests_per_second = 0;
@@ -87,8 +93,10 @@ struct PlacementRange {
   consensus::StoreId replica_left;
   // A preference took its leadership there so recently that another try must wait.
   consensus::StoreId returned_to;
-  // For how long its members have been the same while a learner is among them.
+  // While it has a learner, this says for how long neither its members have changed nor that copy
+  // has advanced.
   consensus::Duration learner_for{};
+  bool learner_advances = false;  // Its copy was reported to advance a moment ago.
 };
 
 struct PlacementCollection {
@@ -112,12 +120,13 @@ enum class MoveCause : uint8_t {
   kConstraint = 2,    // The store lacks a label that the collection requires.
   kDrain = 3,         // A leadership leaves a store that drains or is decommissioned.
   kDecommission = 4,  // A replica leaves a store that is decommissioned.
-  kFactor = 5,        // The collection wants more or fewer replicas.
-  kSpread = 6,        // Another store is in a failure domain that the range does not have yet.
-  kLeftover = 7,      // A learner that nobody promotes.
-  kPreference = 8,    // The collection prefers other stores for its leaders.
-  kAlign = 9,  // The range is to be merged with its left neighbour, on whose stores it belongs.
-  kBalance = 10,
+  kNoRoom = 5,        // A voter needs a snapshot, for which its disk has no room.
+  kFactor = 6,        // The collection wants more or fewer replicas.
+  kSpread = 7,        // Another store is in a failure domain that the range does not have yet.
+  kLeftover = 8,      // A learner that nobody promotes.
+  kPreference = 9,    // The collection prefers other stores for its leaders.
+  kAlign = 10,  // The range is to be merged with its left neighbour, on whose stores it belongs.
+  kBalance = 11,
 };
 
 struct PlacementMove {
@@ -145,7 +154,8 @@ struct PlacementRules {
   consensus::Duration store_suspect_after = std::chrono::seconds(15);
   // ...and for so long is given up: its replicas are made anew elsewhere.
   consensus::Duration store_dead_after = std::chrono::minutes(5);
-  // Changes of members at once: in the cluster, towards a store, away from a store.
+  // Changes of members at once: in the cluster, towards a store, away from a store. If large ranges
+  // alone reach one of these limits, a small one may exceed it.
   uint32_t moves_max = 8;
   uint32_t moves_in_max = 2;
   uint32_t moves_out_max = 2;
@@ -156,8 +166,7 @@ struct PlacementRules {
   // While one of its stores is near its limit, clients wait, and so the pause is shorter. It is
   // still long enough for all measurements of the load to show the last move.
   consensus::Duration relief_pause = std::chrono::seconds(15);
-  // A learner that stayed one for so long is taken away; it was left by a change that broke off.
-  // The time for copying the range is added.
+  // A learner that has stood still for so long was left by a change that broke off.
   consensus::Duration leftover_after = std::chrono::minutes(1);
   // Pairs that are aligned, and left alone by balance, at once.
   uint32_t pairs_max = 8;

@@ -56,6 +56,8 @@ PlacementStore ReadStore(const std::vector<Word>& words) {
       store.processor.value().set_spare_cores(std::stod(value));
     } else if (key == "machine") {
       store.processor.value().set_machine_id(std::stoull(value));
+    } else if (key == "near_limit_for") {
+      store.near_limit_for = std::chrono::seconds(std::stoll(value));
     } else if (key == "rps") {
       store.peak_requests_per_second = std::stod(value);
     } else if (key == "free") {
@@ -100,6 +102,10 @@ PlacementRange ReadRange(const std::vector<Word>& words) {
       range.returned_to = StoreId(std::stoull(value));
     } else if (key == "lagging") {
       range.lagging.emplace_back(std::stoull(value));
+    } else if (key == "refused_by") {
+      range.refused_by.emplace_back(std::stoull(value));
+    } else if (key == "advances") {
+      range.learner_advances = true;
     } else if (key == "blocked") {
       range.blocked = true;
     } else {
@@ -154,6 +160,8 @@ std::string NameInText(MoveCause cause) {
       return "drain";
     case MoveCause::kDecommission:
       return "decommission";
+    case MoveCause::kNoRoom:
+      return "no-room";
     case MoveCause::kFactor:
       return "factor";
     case MoveCause::kSpread:

@@ -365,6 +365,10 @@ SplitInput LoadReviewer::SplitInputOf(const ClockReading& now, Replica* replica)
   input.store_share = ShareOf(input.recent.value_or(LoadRates()),
                               loads_->total().Sustained(now.boot, half).value_or(LoadRates()));
   input.samples = &meter->keys.samples();
+  input.bytes_before = [this, replica](const std::string& key) {
+    const kv::KeySpan data = kv::SpansOf({0, replica->descriptor().start_key(), key})[0];
+    return engine_->ApproximateBytes(data.begin, data.end);
+  };
   if (meter->split_proposed.has_value()) input.since_attempt = now.boot - *meter->split_proposed;
   return input;
 }

@@ -42,6 +42,8 @@ using consensus::log::Lsn;
 constexpr uint64_t kStagedAtOnceBytes = 512 << 10;
 // A turn may wait for a flush of this share of StoreOptions::flush_bytes.
 constexpr uint64_t kAwaitedFlushDivisor = 32;
+// A refusal outlasts the learner that met it, so that placement does not choose this store again.
+constexpr consensus::Duration kRefusalKeptFor = std::chrono::minutes(10);
 
 SnapshotStatus StatusAfter(const absl::Status& failure) {
   return absl::IsDataLoss(failure) ? SnapshotStatus::kLost : SnapshotStatus::kBusy;
@@ -192,7 +194,15 @@ std::optional<SnapshotStatus> IncomingSnapshots::BeginReceiving(const ClockReadi
     if (!anew && !IsSilent(now, found->second)) return SnapshotStatus::kBusy;
     transfers_.erase(found);
   }
-  if (transfers_.size() >= options_->snapshots_max) return SnapshotStatus::kBusy;
+  if (!HasSlotFor(header)) return SnapshotStatus::kBusy;
+  std::erase_if(refusals_, [&](const auto& one) {
+    return one.first == message.range || now.boot >= one.second.forgotten_at;
+  });
+  staged.reserved_bytes = NeededBytes(header);
+  if (!HasRoom(staged.reserved_bytes)) {
+    refusals_[message.range] = {staged.reserved_bytes, now.boot + kRefusalKeptFor};
+    return SnapshotStatus::kBusy;
+  }
   staged.replaced = admission_->ReplacedBy(header.range(), staged.superseded);
   std::vector<kv::KeySpan> spans = kv::SpansOf(BoundsOf(staged.replaced));
   AddSpans(staged.superseded.replicas, staged.superseded.absorbed, &spans);
@@ -213,6 +223,40 @@ std::optional<SnapshotStatus> IncomingSnapshots::BeginReceiving(const ClockReadi
                 absl::Cord(staged.writer->reply())};
   transfers_.emplace(message.range, std::move(staged));
   return std::nullopt;
+}
+
+// Large transfers take minutes, for which the meta range must not wait.
+bool IncomingSnapshots::HasSlotFor(const storage::v1::SnapshotHeader& header) const {
+  if (transfers_.size() < options_->snapshots_max) return true;
+  return header.size_bytes() <= options_->snapshot_small_bytes &&
+         std::ranges::all_of(transfers_, [this](const auto& one) {
+           return one.second.header.size_bytes() > options_->snapshot_small_bytes;
+         });
+}
+
+// A lagging member holds its old rows until the new ones are whole. At best the two share
+// the separated values [C-7]. A small snapshot is simply tried, because it may be what frees a full
+// disk.
+uint64_t IncomingSnapshots::NeededBytes(const storage::v1::SnapshotHeader& header) const {
+  uint64_t bytes = header.size_bytes();
+  for (const kv::KeySpan& span : kv::SpansOf(BoundsOf(header.range()))) {
+    bytes -= std::min(bytes, engine_->ApproximateSeparatedBytes(span.begin, span.end));
+  }
+  return bytes > options_->snapshot_small_bytes ? bytes : 0;
+}
+
+bool IncomingSnapshots::HasRoom(uint64_t bytes) const {
+  if (bytes == 0) return true;
+  for (const auto& [range, staged] : transfers_) bytes += staged.reserved_bytes;
+  return engine_->HasRoomToStage(bytes);
+}
+
+std::vector<RangeId> IncomingSnapshots::ListRefused(const ClockReading& now) const {
+  std::vector<RangeId> ranges;
+  for (const auto& [range, refusal] : refusals_) {
+    if (now.boot < refusal.forgotten_at && !HasRoom(refusal.needed_bytes)) ranges.push_back(range);
+  }
+  return ranges;
 }
 
 // The leader may have decided on a snapshot before this replica was made, and sends nothing
@@ -273,6 +317,7 @@ void IncomingSnapshots::Stage(const ClockReading& now, RangeId range) {
     staged.bucket->Take(bytes);
     pace_->OnCopied(bytes);
     bytes_staged_ += bytes;
+    staged.reserved_bytes -= std::min(staged.reserved_bytes, bytes);
     staged.is_staging = true;
     if (!in_turn) {
       return replicas_->context().ports->readers->Start(kSnapshotStageQueue, std::move(job));

@@ -8,6 +8,7 @@
 
 #include <map>
 #include <optional>
+#include <vector>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
@@ -46,10 +47,16 @@ class IncomingSnapshots {
   // The range was removed from the log, so its transfer must log the hard state again.
   void OnLogRemoved(RangeId range);
 
+  // Returns the ranges that it has lately refused for lack of room, and still would.
+  std::vector<RangeId> ListRefused(const ClockReading& now) const;
   uint64_t bytes_staged() const { return bytes_staged_; }  // See StoreCounters.
 
  private:
   class StageJob;
+  struct Refusal {
+    uint64_t needed_bytes = 0;
+    consensus::Instant forgotten_at;
+  };
 
   consensus::SnapshotAck TakeChunk(const ClockReading& now, const consensus::Message& message);
   // Returns the refusal, or nullopt if the transfer has begun.
@@ -65,11 +72,16 @@ class IncomingSnapshots {
   // Returns true if the transfer is over, because the snapshot is installed or no longer admitted.
   absl::StatusOr<bool> TryInstall(const ClockReading& now, consensus::log::Lsn durable,
                                   StagedSnapshot* staged);
-  // A silent sender may be gone, so another one may take over.
   // Returns true at most once for each replica.
   bool IsOfferOutdated(RangeId range);
   // Returns whether the snapshot of another range is arriving that has keys of this one.
   bool IsReceivingKeysOf(const ClockReading& now, const RangeDescriptor& descriptor) const;
+  bool HasSlotFor(const storage::v1::SnapshotHeader& header) const;
+  // Returns how much disk the snapshot needs at least. It is 0 for a small one.
+  uint64_t NeededBytes(const storage::v1::SnapshotHeader& header) const;
+  // Returns whether that much fits beside the rest of the transfers under way.
+  bool HasRoom(uint64_t bytes) const;
+  // A silent sender may be gone, so another one may take over.
   bool IsSilent(const ClockReading& now, const StagedSnapshot& staged) const;
   consensus::Duration Timeout() const;
 
@@ -82,6 +94,7 @@ class IncomingSnapshots {
   CopyPace* const pace_;
 
   std::map<RangeId, StagedSnapshot> transfers_;
+  std::map<RangeId, Refusal> refusals_;
   uint64_t bytes_staged_ = 0;
 };
 

@@ -63,12 +63,38 @@ OutgoingSnapshots::OutgoingSnapshots(const StoreOptions* options, const kv::Engi
 }
 
 void OutgoingSnapshots::BeginTransfers(const ClockReading& now) {
-  for (auto it = queued_.begin();
-       it != queued_.end() && transfers_.size() < options_->snapshots_max;) {
-    const Transfer transfer = *it;
+  for (auto it = queued_.begin(); it != queued_.end() && MayBeginSmall();) {
+    const Transfer transfer = it->first;
+    if (transfers_.size() >= options_->snapshots_max) {
+      if (!it->second.has_value()) it->second = SizeOf(transfer.first);
+      if (*it->second > options_->snapshot_small_bytes) {
+        ++it;
+        continue;
+      }
+    }
     it = queued_.erase(it);
     if (transfers_.count(transfer) == 0) BeginTransfer(now, transfer);
   }
+}
+
+bool OutgoingSnapshots::MayBeginSmall() const {
+  if (transfers_.size() != options_->snapshots_max) {
+    return transfers_.size() < options_->snapshots_max;
+  }
+  return std::ranges::all_of(transfers_, [this](const auto& one) {
+    return one.second.size_bytes > options_->snapshot_small_bytes;
+  });
+}
+
+// The engine may still count the rows of a dropped range, whose snapshot frees the receiver's disk.
+uint64_t OutgoingSnapshots::SizeOf(RangeId range) const {
+  const Replica* replica = replicas_->Find(range);
+  if (replica == nullptr || replica->descriptor().dropped()) return 0;
+  uint64_t bytes = 0;
+  for (const kv::KeySpan& span : kv::SpansOf(BoundsOf(replica->descriptor()))) {
+    bytes += engine_->ApproximateBytes(span.begin, span.end);
+  }
+  return bytes;
 }
 
 // The transfers send in rotation. Otherwise a small snapshot, which its range may need to elect a
@@ -129,6 +155,7 @@ void OutgoingSnapshots::BeginTransfer(const ClockReading& now, const Transfer& t
   storage::v1::SnapshotHeader header;
   header.set_format(kSnapshotFormat);
   *header.mutable_range() = replica->descriptor();
+  header.set_size_bytes(SizeOf(transfer.first));
   absorbed_->AddToHeader(replica->descriptor(), &header);
   const ReplicaContext& context = replicas_->context();
   Outgoing outgoing;
@@ -136,6 +163,7 @@ void OutgoingSnapshots::BeginTransfer(const ClockReading& now, const Transfer& t
                                                      ChunkBytesMax(*options_, *pace_),
                                                      context.ports->readers, context.damaged);
   outgoing.to_store = member->store;
+  outgoing.size_bytes = header.size_bytes();
   outgoing.sender = std::make_unique<SnapshotSender>(
       options, absl::Cord(header.SerializeAsString()),
       [source = outgoing.source.get()] { return source->Next(); }, now.boot);

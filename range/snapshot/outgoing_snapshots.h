@@ -9,7 +9,7 @@
 #include <cstdint>
 #include <map>
 #include <memory>
-#include <set>
+#include <optional>
 #include <utility>
 
 #include "absl/status/status.h"
@@ -42,7 +42,7 @@ class OutgoingSnapshots {
   OutgoingSnapshots& operator=(const OutgoingSnapshots&) = delete;
 
   // Queues a snapshot of `range` for `member`.
-  void Enqueue(RangeId range, ReplicaId member) { queued_.insert({range, member}); }
+  void Enqueue(RangeId range, ReplicaId member) { queued_.try_emplace({range, member}); }
   // Ends all transfers of the range, without telling its group.
   void Cancel(RangeId range);
   // Begins queued transfers as far as the limit allows. The batch must be empty (CHECK).
@@ -64,10 +64,15 @@ class OutgoingSnapshots {
   using Transfer = std::pair<RangeId, ReplicaId>;  // Names the range and the receiving member.
   struct Outgoing {
     StoreId to_store;
+    uint64_t size_bytes = 0;
     std::shared_ptr<SnapshotSource> source;
     std::unique_ptr<SnapshotSender> sender;
   };
 
+  // Estimates what the range takes on the disk, with its history.
+  uint64_t SizeOf(RangeId range) const;
+  // Returns whether there are fewer transfers than the limit, or else only large ones.
+  bool MayBeginSmall() const;
   void BeginTransfer(const ClockReading& now, const Transfer& transfer);
   absl::Status PumpTransfer(const ClockReading& now, const Transfer& transfer);
   // Returns the limit for SnapshotSender::LimitWindow of a transfer to this store.
@@ -85,7 +90,8 @@ class OutgoingSnapshots {
   uint64_t
       next_snapshot_id_;  // Starts at the wall time, to lie above the ids of earlier processes.
   TokenBucket bucket_;
-  std::set<Transfer> queued_;
+  // The size is looked up once, when only a small transfer could begin.
+  std::map<Transfer, std::optional<uint64_t>> queued_;
   std::map<Transfer, Outgoing> transfers_;
   Receivers receivers_{options_, log_, replicas_};
   Transfer sent_last_;

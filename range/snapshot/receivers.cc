@@ -47,7 +47,10 @@ void Receivers::OnCopying(Instant now, RangeId range, ReplicaId member, Index po
   Receiver& receiver = found->second;
   if (is_new || !receiver.is_copying) receiver = NewReceiver(now, range, position);
   receiver.is_copying = true;
-  receiver.copied_bytes = bytes;
+  if (std::exchange(receiver.copied_bytes, bytes) < bytes) {
+    receiver.moved_at = now;
+    receiver.has_moved = true;
+  }
   // The budget has taken its entries, so nothing would be gained by keeping later ones.
   if (position < log_->Start(range).index) receivers_.erase(found);
 }
@@ -79,6 +82,18 @@ void Receivers::Forget(RangeId range) {
   receivers_.erase(receivers_.lower_bound({range, ReplicaId()}),
                    receivers_.lower_bound({range.Next(), ReplicaId()}));
   limits_.erase(range);
+}
+
+std::vector<CopyReport::Copy> Receivers::ListAdvancing(Instant now) const {
+  std::vector<CopyReport::Copy> copies;
+  for (const auto& [name, receiver] : receivers_) {
+    const auto [range, id] = name;
+    const Instant stalls_at = receiver.moved_at + kSnapshotTimeoutLeases * options_->lease_duration;
+    const auto* member = FindReplica(replicas_->Find(range)->descriptor(), id);
+    if (member == nullptr || !receiver.has_moved || now >= stalls_at) continue;
+    copies.push_back({range, StoreId(member->store_id()), receiver.copied_bytes});
+  }
+  return copies;
 }
 
 std::optional<Index> Receivers::NeededAfter(RangeId range) const {
@@ -121,6 +136,7 @@ bool Receivers::Measure(Instant now, const Replica& replica,
       taken += log_->BytesBetween(range, receiver->position, progress->match);
       receiver->position = progress->match;
       receiver->moved_at = now;
+      receiver->has_moved = true;
     }
     if (now >= receiver->moved_at + kSnapshotTimeoutLeases * options_->lease_duration) return false;
     const uint64_t written = log_->BytesBetween(range, receiver->measured_last, last);

@@ -12,6 +12,7 @@
 #include <map>
 #include <optional>
 #include <utility>
+#include <vector>
 
 #include "absl/functional/function_ref.h"
 #include "consensus/core/core.h"
@@ -20,6 +21,7 @@
 #include "range/state/replica_table.h"
 #include "range/state/store_options.h"
 #include "range/types/request.h"
+#include "range/types/store_summary.h"
 
 namespace rasputin::range {
 
@@ -61,6 +63,8 @@ class Receivers {
   void Review(const ClockReading& now, const LogAmount& budget, WindowBytes window_bytes);
 
   bool empty() const { return receivers_.empty(); }
+  // Returns the receivers that have taken something within the timeout of a transfer.
+  std::vector<CopyReport::Copy> ListAdvancing(consensus::Instant now) const;
   // Returns the index after which the range's receivers need all entries, if it has any receiver.
   std::optional<consensus::Index> NeededAfter(RangeId range) const;
   // Returns null if the range may be written at any rate. The next change invalidates the pointer.
@@ -75,6 +79,7 @@ class Receivers {
     bool is_copying = false;
     uint64_t copied_bytes = 0;
     consensus::Instant moved_at;
+    bool has_moved = false;
     // The interval that is being measured began in this state.
     consensus::Instant measured_at;
     consensus::Index measured_last;

@@ -35,6 +35,7 @@ struct StagedSnapshot {
   // While `is_staging`, only the job may use the writer.
   std::shared_ptr<kv::RangeSnapshotWriter> writer;
   bool is_staging = false;
+  uint64_t reserved_bytes = 0;        // It still needs about this much of the disk.
   std::deque<absl::Cord> pieces;      // These have arrived in order, and wait to be staged.
   std::optional<TokenBucket> bucket;  // It paces the staging.
   consensus::SnapshotAck ack;         // It counts only staged chunks, which bounds `pieces`.

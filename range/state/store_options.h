@@ -13,6 +13,7 @@
 #include "consensus/core/types.h"
 #include "range/load/split_rules.h"
 #include "range/types/change_options.h"
+#include "range/types/store_summary.h"
 
 namespace rasputin::range {
 
@@ -57,7 +58,10 @@ struct StoreOptions {
   // second while the store fares well. If the second is lower, it is the rate.
   uint64_t snapshot_bytes_per_second = 32 << 20;
   uint64_t snapshot_bytes_per_second_max = 256 << 20;
-  size_t snapshots_max = 2;  // Limits concurrent transfers in each direction.
+  // This limits concurrent transfers in each direction. If all are larger than the second number,
+  // one small transfer may join them.
+  size_t snapshots_max = 2;
+  uint64_t snapshot_small_bytes = kSmallRangeBytes;
   // Leaders look for garbage this often, and read at least this many rows in one slice [T-7].
   consensus::Duration sweep_interval = std::chrono::seconds(5);
   uint64_t sweep_rows = 1000;

@@ -214,4 +214,50 @@ std::string LosesAReceiver(uint64_t seed) {
   return run.WriteFor(1'000) > 240 ? "" : "Pacing: the writer waits for a receiver that is stuck";
 }
 
+std::string ReportsAnAdvancingCopy(uint64_t seed) {
+  CopyRun run(CopyRun::Options(seed));
+  const auto is_reported = [&run] {
+    return !run.cluster.store(1).ReportCopies(run.cluster.NowAt(1)).advancing.empty();
+  };
+  run.BeginRepair();
+  CHECK(run.steps.Lead(CopyRun::kRange, 2));
+  if (!is_reported()) return "Progress: a copy advances and is not reported";
+  run.steps.CutOff(CopyRun::kRange, run.receiver);
+  if (run.WriteUntil([&] { return !is_reported(); })) return "";
+  return "Progress: a copy stands still and is reported";
+}
+
+std::string CopiesOntoASmallDisk(uint64_t seed) {
+  TestClusterOptions options = CopyRun::Options(seed);
+  options.store.snapshot_small_bytes = 20'000;
+  CopyRun run(options);
+  const auto refused = [&run] {
+    return run.cluster.store(run.receiver).ReportCopies(run.cluster.NowAt(run.receiver)).refused;
+  };
+  run.cluster.engine(run.receiver).SetRoomToStage(150'000);
+  CHECK(run.cluster.AddLearner(CopyRun::kRange, run.receiver));
+  run.WriteFor(2'000);
+  if (run.Counters(run.receiver).snapshot_bytes_staged > 0) return "Room: a copy cannot fit";
+  if (refused().size() != 1) return "Room: the refusal is not reported";
+  run.cluster.engine(run.receiver).SetRoomToStage(1'000'000);
+  if (!refused().empty()) return "Room: a store with room reports a refusal";
+  return run.FinishRepair();
+}
+
+std::string CopiesBesideALargeCopy(uint64_t seed) {
+  constexpr uint64_t kSmall = 10;
+  TestClusterOptions options = CopyRun::Options(seed);
+  options.store.snapshots_max = 1;
+  options.store.snapshot_small_bytes = 20'000;
+  CopyRun run(options);
+  CHECK(run.steps.Split(CopyRun::kRange, "zz", kSmall).outcome == Outcome::kOk);
+  CHECK(run.steps.Lead(kSmall, 1));
+  CHECK(run.cluster.AddLearner(CopyRun::kRange, run.receiver));
+  run.AwaitCopy();
+  CHECK(run.cluster.AddLearner(kSmall, run.receiver));
+  CHECK(run.WriteUntil([&] { return run.Counters(run.receiver).snapshots_installed > 0; }));
+  if (run.Counters(run.receiver).snapshot_bytes_staged < 190'000) return "";
+  return "Small First: a small range has waited for the copy of a large one";
+}
+
 }  // namespace rasputin::range

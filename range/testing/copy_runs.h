@@ -24,6 +24,12 @@ std::string OutgrowsTheLogBudget(uint64_t seed);
 std::string OutrunsAReceiver(uint64_t seed);
 // A receiver that has slowed the writer stops taking anything, although its store lives.
 std::string LosesAReceiver(uint64_t seed);
+// A copy is reported until it stands still, also after a change of leader.
+std::string ReportsAnAdvancingCopy(uint64_t seed);
+// The receiver's disk is too small at first.
+std::string CopiesOntoASmallDisk(uint64_t seed);
+// A small range needs a snapshot while a large one has the only transfer of both stores.
+std::string CopiesBesideALargeCopy(uint64_t seed);
 
 }  // namespace rasputin::range
 

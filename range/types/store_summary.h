@@ -21,6 +21,21 @@ struct LedRange {
   std::vector<consensus::StoreId> lagging;
 };
 
+// Copying a range up to this size takes about two seconds at the lowest pace.
+inline constexpr uint64_t kSmallRangeBytes = 64 << 20;
+
+// See `copies` and `refused_range_ids` of type.v1.StoreLoad.
+struct CopyReport {
+  struct Copy {
+    consensus::RangeId range;
+    consensus::StoreId to;
+    uint64_t copied_bytes = 0;
+  };
+
+  std::vector<Copy> advancing;
+  std::vector<consensus::RangeId> refused;
+};
+
 // What a store has served as the leader of a range; see Store::Tallies.
 struct RangeTally {
   consensus::RangeId range;

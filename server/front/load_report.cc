@@ -26,6 +26,14 @@ type::v1::StoreLoad ReportTotals(const ClockReading& now, const FrontOptions& op
   load.set_peak_requests_per_second(total.peak_requests_per_second());
   load.set_cpu_cores(total.cpu_cores());
   load.set_used_bytes(total.size_bytes());
+  const range::CopyReport copies = store->ReportCopies(now);
+  for (const auto& [range, to, copied_bytes] : copies.advancing) {
+    type::v1::CopyProgress* copy = load.add_copies();
+    copy->set_range_id(range.value());
+    copy->set_store_id(to.value());
+    copy->set_copied_bytes(copied_bytes);
+  }
+  for (const RangeId range : copies.refused) load.add_refused_range_ids(range.value());
   return load;
 }
 

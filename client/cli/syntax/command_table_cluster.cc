@@ -43,9 +43,8 @@ std::vector<CommandRow> RangeCommands() {
       {"range replicas",
        "RANGE [CHANGE] [STORE] [NEW]",
        "Shows the replicas of a range, or changes them: add STORE, remove STORE, or replace STORE "
-       "NEW. Repeating it is safe and goes on where it ended; waits ten minutes unless --timeout "
-       "is "
-       "given.",
+       "NEW. Repeating it is safe and goes on where it ended. Without --timeout, it waits ten "
+       "minutes, and longer while the copy advances.",
        {}},
       {"lease transfer",
        "RANGE STORE",
@@ -133,8 +132,8 @@ std::vector<CommandRow> StoreCommands() {
        "STORE NEW",
        "Moves every replica of a store, dead or alive, to another one, one range at a time. A "
        "range that is already on both stores keeps both replicas, unless it has one to spare. The "
-       "command lists such ranges, and exits with code 4. Repeating it goes on where it ended; "
-       "waits ten minutes for each range unless --timeout is given.",
+       "command lists such ranges, and exits with code 4. Repeating it goes on where it ended. "
+       "Without --timeout, it waits ten minutes for each range, and longer while a copy advances.",
        {}},
       {"store drain",
        "STORE",

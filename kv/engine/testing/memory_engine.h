@@ -47,6 +47,8 @@ class MemoryEngine : public Engine {
   bool OutOfSpace() const override { return out_of_space_; }
   EngineDebt Debt() const override;
   absl::StatusOr<std::unique_ptr<EngineIngest>> NewIngest(std::vector<KeySpan> spans) override;
+  bool HasRoomToStage(uint64_t bytes) const override { return bytes <= room_to_stage_; }
+  void SetRoomToStage(uint64_t bytes) { room_to_stage_ = bytes; }
   // Also completes a running flush.
   absl::Status Ingest(EngineIngest* staged) override;
   uint64_t ApproximateBytes(absl::string_view begin, absl::string_view end) const override;
@@ -114,6 +116,7 @@ class MemoryEngine : public Engine {
   std::function<absl::Status()> before_flush_;
   absl::Status write_failure_;
   bool out_of_space_ = false;
+  uint64_t room_to_stage_ = UINT64_MAX;
   uint64_t debt_bytes_ = 0;
   uint64_t debt_bytes_max_ = 0;
   uint64_t cold_seed_ = 0;

@@ -60,6 +60,8 @@ constexpr size_t kQuestionsMax = 8;
 // A split for relief waits this long after a move, but not for all the moves of a long repair.
 constexpr Duration kMovesFeltFor = std::chrono::seconds(8);
 constexpr Duration kMovesAwaitedMax = std::chrono::minutes(2);
+// A copy that takes longer is of a large range, and brings no relief soon.
+constexpr Duration kCopyAwaitedMax = std::chrono::seconds(15);
 
 constexpr uint64_t kVeryOldSeconds = 1'000'000'000;
 
@@ -152,10 +154,16 @@ Task<> Autopilot::ReviewPeriodically() {
 // A copy adds to the load of all members, and its effect shows in the means only after a while.
 bool Autopilot::AwaitsMoves() {
   bool moves = false;
+  const std::map<uint64_t, Instant> before = std::exchange(copies_began_, {});
   router_->VisitRanges([&](const RangeDescriptor& range) {
-    moves =
-        moves || (range::FindStore(range, self_) != nullptr &&
-                  std::any_of(range.replicas().begin(), range.replicas().end(), range::IsLearner));
+    if (range::FindStore(range, self_) == nullptr ||
+        std::none_of(range.replicas().begin(), range.replicas().end(), range::IsLearner)) {
+      return;
+    }
+    const auto known = before.find(range.range_id());
+    const Instant began = known == before.end() ? now().boot : known->second;
+    copies_began_[range.range_id()] = began;
+    moves |= now().boot < began + kCopyAwaitedMax;
   });
   if (moves && now().boot >= moves_felt_until_) moves_began_ = now().boot;
   if (moves) moves_felt_until_ = now().boot + kMovesFeltFor;
@@ -222,24 +230,30 @@ void Autopilot::ConsiderSplit(const RangeReview& review) {
 
 Task<> Autopilot::Split(RangeReview review) {
   const uint64_t id = review.descriptor.range_id();
+  const absl::Cleanup leave = [this, id] { splitting_.erase(id); };
   const std::string& reason = review.split.reason;
-  const auto halves = co_await splitter_->Split(
-      review.split.split_key, review.descriptor.collection_id(), now().boot + kSplitDuration);
-  splitting_.erase(id);
-  // The split has happened even if the directory was not updated. DescriptorPublisher makes up for
-  // that.
-  const uint64_t right = halves->right.range_id();
-  if (!halves.ok() && right == 0) {
-    Announce(DECISION_KIND_SPLIT, DECISION_OUTCOME_FAILED, id, FailureOf(reason, halves));
-    co_return;
+  std::vector<std::string> keys = std::move(review.split.further_keys);
+  keys.insert(keys.begin(), review.split.split_key);
+  const Instant deadline = now().boot + kSplitDuration;
+  // From the right, each cut is made in this range, which has a leader already.
+  for (; !keys.empty(); keys.pop_back()) {
+    const auto halves =
+        co_await splitter_->Split(keys.back(), review.descriptor.collection_id(), deadline);
+    // The split has happened even if the directory was not updated. DescriptorPublisher makes up
+    // for that.
+    const uint64_t right = halves->right.range_id();
+    if (!halves.ok() && right == 0) {
+      Announce(DECISION_KIND_SPLIT, DECISION_OUTCOME_FAILED, id, FailureOf(reason, halves));
+      co_return;
+    }
+    directory_->ReadSoon();
+    if (review.split.for_relief) headroom_->NoteReliefSplit(right);
+    Announce(DECISION_KIND_SPLIT, DECISION_OUTCOME_DONE, id,
+             absl::StrCat(reason, "; the right half is range ", right));
+    // An operator who wonders about the new range looks at that range's decisions.
+    log_->AddToRangeOnly(MakeDecision(now(), DECISION_KIND_SPLIT, DECISION_OUTCOME_DONE, right,
+                                      absl::StrCat("it was split off range ", id, ": ", reason)));
   }
-  directory_->ReadSoon();
-  if (review.split.for_relief) headroom_->NoteReliefSplit(right);
-  Announce(DECISION_KIND_SPLIT, DECISION_OUTCOME_DONE, id,
-           absl::StrCat(reason, "; the right half is range ", right));
-  // An operator who wonders about the new range looks at that range's decisions.
-  log_->AddToRangeOnly(MakeDecision(now(), DECISION_KIND_SPLIT, DECISION_OUTCOME_DONE, right,
-                                    absl::StrCat("it was split off range ", id, ": ", reason)));
 }
 
 void Autopilot::ConsiderMerge(const RangeReview& review) {
@@ -292,6 +306,7 @@ Task<> Autopilot::TryMerge(RangeReview left) {
   const auto cached =
       co_await meta_->FindRange(left.descriptor.end_key(), now().boot + kQuestionDuration);
   if (!cached.ok() || NoteObstacle(id, range::MergeObstacle(left.descriptor, *cached))) co_return;
+  colocations_.FollowCopy(now().boot, left.descriptor, *cached);
   const std::string apart = range::StoresObstacle(left.descriptor, *cached);
   if (!colocations_.HasRoom(now().boot, id) && NoteObstacle(id, apart)) co_return;
 

@@ -109,6 +109,8 @@ class Autopilot : public FrontPart {
   std::map<uint64_t, Failures> failures_;  // The key is the id of the left range.
   ColocationRequests colocations_;
   uint64_t copying_for_ = 0;  // The left range of the last alignment that copies a large range.
+  // When each range with a learner was first seen so, while the store was near its limit.
+  std::map<uint64_t, Instant> copies_began_;
   Instant moves_began_ = Instant::min();
   Instant moves_felt_until_ = Instant::min();
 };

@@ -4,6 +4,9 @@
 
 #include <algorithm>
 #include <chrono>
+#include <utility>
+
+#include "range/types/descriptor.h"
 
 namespace rasputin::server {
 
@@ -44,6 +47,17 @@ bool ColocationRequests::AddOrRenew(Instant now, const RangeDescriptor& left,
   return !active;
 }
 
+void ColocationRequests::FollowCopy(Instant now, const RangeDescriptor& left,
+                                    const RangeDescriptor& right) {
+  const bool copies = std::ranges::any_of(right.replicas(), [&left](const auto& one) {
+    return range::IsLearner(one) &&
+           range::FindStore(left, consensus::StoreId(one.store_id())) != nullptr;
+  });
+  if (!copies || !IsActive(now, left, right)) return;
+  Request& request = requests_.at(left.range_id());
+  request.copied_for += now - std::exchange(request.renewed_at, now);
+}
+
 void ColocationRequests::RemoveExpired(Instant now) {
   for (auto it = cooldown_until_.begin(); it != cooldown_until_.end();) {
     it = now >= it->second ? cooldown_until_.erase(it) : std::next(it);
@@ -53,7 +67,7 @@ void ColocationRequests::RemoveExpired(Instant now) {
       ++it;
       continue;
     }
-    if (now >= it->second.since + kLifetimeMax) cooldown_until_[it->first] = now + kCooldown;
+    if (it->second.IsTooOld(now)) cooldown_until_[it->first] = now + kCooldown;
     it = requests_.erase(it);
   }
 }

@@ -31,7 +31,8 @@ class ColocationRequests {
   static constexpr consensus::Duration kRenewalTimeout = std::chrono::minutes(2);
   // The owner should check this often whether the merge is still wanted.
   static constexpr consensus::Duration kRecheckInterval = std::chrono::seconds(5);
-  // A request expires after this time in any case. Its left range must then wait for kCooldown.
+  // A request expires after this time in any case, without that of its copies. Its left range must
+  // then wait for kCooldown.
   static constexpr consensus::Duration kLifetimeMax = std::chrono::minutes(10);
   static constexpr consensus::Duration kCooldown = std::chrono::minutes(30);
 
@@ -39,6 +40,9 @@ class ColocationRequests {
   // one. Only then does `right_age_seconds` count.
   bool AddOrRenew(Instant now, const RangeDescriptor& left, const RangeDescriptor& right,
                   uint64_t right_age_seconds, const std::string& reason);
+  // Keeps an active request from ageing while the right range has a learner on a store of
+  // the left one. Placement removes a learner that does not advance.
+  void FollowCopy(Instant now, const RangeDescriptor& left, const RangeDescriptor& right);
   // Ends a request whose merge has happened or is no longer wanted.
   void Drop(uint64_t left_range_id) { requests_.erase(left_range_id); }
 
@@ -66,9 +70,11 @@ class ColocationRequests {
     Instant renewed_at;
     Instant checked_at;
     std::string reason;
+    consensus::Duration copied_for{};
 
+    bool IsTooOld(Instant now) const { return now >= since + copied_for + kLifetimeMax; }
     bool HasExpired(Instant now) const {
-      return now >= since + kLifetimeMax || now >= renewed_at + kRenewalTimeout;
+      return IsTooOld(now) || now >= renewed_at + kRenewalTimeout;
     }
   };
 

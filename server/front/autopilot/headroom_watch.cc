@@ -142,6 +142,7 @@ range::StoreStrain HeadroomWatch::Strain() const {
     return {true, false, level + " and has only just got there"};
   }
   bool one_machine = true;
+  range::StoreStrain relief = {true, true, ""};
   for (const auto& [id, report] : peers_) {
     const ProcessorLoad& other = report.load.processor();
     one_machine &= range::ShareBusyMachine(own, other);
@@ -149,19 +150,18 @@ range::StoreStrain HeadroomWatch::Strain() const {
     const bool leaves = store == nullptr || store->state() == type::v1::STORE_STATE_DRAINING ||
                         store->state() == type::v1::STORE_STATE_DECOMMISSIONING;
     if (leaves) continue;
-    if (range::Relieves(own, other)) {
-      return {true, true,
-              absl::StrCat(level, " and store ", id.value(), " has ",
-                           range::FormatCores(other.spare_cores()), " cores to spare")};
-    }
     const double led =
         requests_per_second_ > 0 ? report.load.requests_per_second() / requests_per_second_ : 1;
-    if (range::HidesRoomToLead(own, other, led)) {
-      return {true, true,
-              absl::StrCat(level, " and store ", id.value(), " leads only ",
-                           range::FormatShare(led), " as much")};
-    }
+    const bool has_room = range::Relieves(own, other);
+    if (!has_room && !range::HidesRoomToLead(own, other, led)) continue;
+    relief.relieving_stores.push_back(id.value());
+    if (!relief.text.empty()) continue;
+    relief.text = absl::StrCat(
+        level, " and store ", id.value(),
+        has_room ? absl::StrCat(" has ", range::FormatCores(other.spare_cores()), " cores to spare")
+                 : absl::StrCat(" leads only ", range::FormatShare(led), " as much"));
   }
+  if (!relief.text.empty()) return relief;
   if (peers_.empty()) {
     return {true, false, level + " and no other store reports its room; add or start one"};
   }

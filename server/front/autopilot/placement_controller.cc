@@ -38,7 +38,7 @@ constexpr Duration kFirstLoadsMax = std::chrono::seconds(3);
 // pause grows with the ranges, as the cost of a plan does.
 constexpr Duration kPlanAnyway = std::chrono::seconds(5);
 constexpr Duration kPlanAnywayPerRange = std::chrono::milliseconds(3);
-// Copying a large range may take longer. A later round then continues the change.
+// A change that takes longer goes on only if its copy advances.
 constexpr Duration kChangeDuration = std::chrono::minutes(10);
 constexpr Duration kTransferDuration = std::chrono::seconds(10);
 // After a failed move the range is left alone, twice as long after each further failure.
@@ -277,7 +277,7 @@ uint64_t PlacementController::SilentStoreOf(const PlacementMove& move) const {
 
 // A learner on a silent store never catches up, and a range with a silent leader takes no step.
 // Such moves are cancelled, because they would count against the limits and block others. So is
-// a copy to a store that is leaving, which would hold that up.
+// a copy to a store that is leaving, which would hold that up, or that has no room for it.
 void PlacementController::GiveUpOnSilentStores() {
   std::map<uint64_t, std::string> given_up;  // Maps each move to the reason.
   for (const auto& [id, running] : running_) {
@@ -288,6 +288,9 @@ void PlacementController::GiveUpOnSilentStores() {
     } else if (target != view_.stores().end() &&
                target->second.state() == type::v1::STORE_STATE_DECOMMISSIONING) {
       given_up[id] = absl::StrCat("store ", target->first, " is being decommissioned");
+    } else if (running.move.kind != MoveKind::kTransferLease &&
+               view_.HasRefused(running.move.to, running.move.range)) {
+      given_up[id] = absl::StrCat("store ", running.move.to.value(), " has no room for the copy");
     }
   }
   for (const auto& [id, reason] : given_up) {
@@ -340,7 +343,14 @@ Task<CallResult> PlacementController::CallFor(const PlacementMove& move) const {
 }
 
 Task<> PlacementController::AwaitMove(uint64_t id, Task<CallResult> call) {
-  const CallResult result = co_await call;
+  Instant began = now().boot;
+  CallResult result = co_await call;
+  // The step that meets the deadline decides the code, so a long call counts as timed out.
+  while (result.code != absl::StatusCode::kOk && now().boot >= began + kChangeDuration / 2 &&
+         view_.CopyAdvances(now(), running_.at(id).move.range)) {
+    began = now().boot;
+    result = co_await CallFor(running_.at(id).move);
+  }
   std::optional<std::string> failure;
   if (result.code != absl::StatusCode::kOk) failure = result.message;
   EndMove(id, failure);

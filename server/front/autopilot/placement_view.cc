@@ -34,6 +34,12 @@ constexpr Duration kPreviousLoadDuration = std::chrono::seconds(10);
 // idle, and attract other ranges.
 constexpr Duration kSplitLoadDuration = std::chrono::seconds(5);
 constexpr Duration kLastingLoadTime = std::chrono::seconds(30);
+// A guess of the lasting load is dropped if the first measurement differs by this factor.
+constexpr double kGuessErrorMax = 1.5;
+// This outlasts the election of a leader, which then reports the copy. A copy that keeps
+// beginning anew makes no progress.
+constexpr Duration kCopyAdvancesFor = std::chrono::seconds(30);
+constexpr int kCopyRestartsMax = 3;
 // A store counts as away after this long without an answer, because others then lead its ranges. A
 // store that has just joined answers sooner, by the second request at the latest.
 constexpr Duration kAwayAfter = std::chrono::seconds(3);
@@ -69,20 +75,26 @@ void PlacementView::PutRange(const ClockReading& now, const RangeDescriptor& ran
   known = range;
   changed_ = true;
   if (HasLearner(range)) {
-    learner_since_[range.range_id()] = now.boot;
+    learners_[range.range_id()] = {now.boot};
   } else {
-    learner_since_.erase(range.range_id());
+    learners_.erase(range.range_id());
   }
 }
 
 void PlacementView::NoteSplit(const ClockReading& now, const RangeDescriptor& whole,
                               const RangeDescriptor& left) {
+  const PlacementRange before = RangeOf(now, whole);
+  // Its parts may differ much in load and size, and a wrong copy would take minutes.
+  const bool is_large = before.size_bytes > range::kSmallRangeBytes;
+  if (is_large && before.requests_per_second > 0) {
+    cuts_.push_back({whole, now.boot + kSplitLoadDuration});
+  }
   if (const auto it = lasting_loads_.find(whole.start_key()); it != lasting_loads_.end()) {
+    it->second.is_guess = is_large;
     it->second.load.requests_per_second /= 2;
     it->second.load.cpu_cores /= 2;
     lasting_loads_[left.end_key()] = it->second;
   }
-  const PlacementRange before = RangeOf(now, whole);
   if (before.requests_per_second <= 0) return;
   split_loads_[left.start_key()] = split_loads_[left.end_key()] = {
       before.requests_per_second / 2, before.cpu_cores / 2, now.boot + kSplitLoadDuration};
@@ -96,8 +108,12 @@ void PlacementView::FollowLoad(const ClockReading& now, uint64_t range) {
   const PlacementRange present = RangeOf(now, known->second);
   const auto [entry, is_new] = lasting_loads_.try_emplace(key, MeanLoad{{}, now.boot});
   const std::chrono::duration<double> passed = now.boot - std::exchange(entry->second.at, now.boot);
-  const double weight = is_new ? 1 : std::min(1.0, passed / kLastingLoadTime);
   range::LastingLoad& mean = entry->second.load;
+  const auto [low, high] = std::minmax(mean.requests_per_second, present.requests_per_second);
+  const bool was_wrong = !split_loads_.contains(key) &&
+                         std::exchange(entry->second.is_guess, false) &&
+                         high > kGuessErrorMax * low;
+  const double weight = is_new || was_wrong ? 1 : std::min(1.0, passed / kLastingLoadTime);
   mean.requests_per_second += weight * (present.requests_per_second - mean.requests_per_second);
   mean.cpu_cores += weight * (present.cpu_cores - mean.cpu_cores);
   if (mean.requests_per_second < 1) lasting_loads_.erase(entry);
@@ -106,6 +122,7 @@ void PlacementView::FollowLoad(const ClockReading& now, uint64_t range) {
 void PlacementView::OnChanges(const ClockReading& now,
                               const storage::v1::MetaQueryResult& changes) {
   std::erase_if(split_loads_, [&now](const auto& half) { return now.boot >= half.second.until; });
+  std::erase_if(cuts_, [&now](const Cut& cut) { return now.boot >= cut.until; });
   if (changes.everything()) {
     ranges_.clear();
     lasting_loads_.clear();
@@ -122,7 +139,7 @@ void PlacementView::OnChanges(const ClockReading& now,
     keyspace_leaders_.erase(gone);
     bytes_.erase(gone);
     range_loads_.erase(gone);
-    learner_since_.erase(gone);
+    learners_.erase(gone);
     moved_at_.erase(gone);
     lease_departures_.erase(gone);
     replica_departures_.erase(gone);
@@ -219,6 +236,42 @@ void PlacementView::OnNoAnswer(const ClockReading& now, uint64_t store) {
   if (away) back_at_[store] = Instant::max();
 }
 
+void PlacementView::FollowCopy(const ClockReading& now, const type::v1::CopyProgress& copy) {
+  const auto found = learners_.find(copy.range_id());
+  const auto known = ranges_.find(copy.range_id());
+  if (found == learners_.end() || known == ranges_.end()) return;
+  const ReplicaDescriptor* member = range::FindStore(known->second, StoreId(copy.store_id()));
+  if (member == nullptr || !range::IsLearner(*member)) return;
+  Learners& learners = found->second;
+  if (copy.copied_bytes() != 0) {
+    uint64_t& copied = learners.copied_bytes[copy.store_id()];
+    if (std::exchange(copied, copy.copied_bytes()) > copy.copied_bytes()) ++learners.restarts;
+  }
+  if (learners.restarts <= kCopyRestartsMax) learners.advanced_at = now.boot;
+}
+
+void PlacementView::FollowStore(const ClockReading& now, const type::v1::StoreLoad& load) {
+  for (const type::v1::CopyProgress& copy : load.copies()) FollowCopy(now, copy);
+  changed_ |= load.refused_range_ids_size() > 0;
+  if (range::IsNearLimit(load.processor())) {
+    near_limit_since_.emplace(load.store_id(), now.boot);
+  } else {
+    near_limit_since_.erase(load.store_id());
+  }
+}
+
+bool PlacementView::CopyAdvances(const ClockReading& now, RangeId range) const {
+  const auto found = learners_.find(range.value());
+  return found != learners_.end() && found->second.advanced_at.has_value() &&
+         now.boot < *found->second.advanced_at + kCopyAdvancesFor;
+}
+
+bool PlacementView::HasRefused(StoreId store, RangeId range) const {
+  const auto load = loads_.find(store.value());
+  return load != loads_.end() &&
+         std::ranges::count(load->second.refused_range_ids(), range.value()) > 0;
+}
+
 void PlacementView::OnLoad(const ClockReading& now, const type::v1::StoreLoad& load) {
   const StoreId store(load.store_id());
   heard_at_[store.value()] = now.boot;
@@ -263,6 +316,7 @@ void PlacementView::OnLoad(const ClockReading& now, const type::v1::StoreLoad& l
   for (const uint64_t other : load.supporting_store_ids()) {
     if (stores_.count(other) != 0) heard_at_[other] = now.boot;
   }
+  FollowStore(now, load);
   loads_[store.value()] = load;
 }
 
@@ -337,6 +391,9 @@ PlacementStore PlacementView::StoreOf(const ClockReading& now,
   if (const auto back = back_at_.find(id); back != back_at_.end()) {
     store.back_for = back->second == Instant::max() ? Duration::zero() : now.boot - back->second;
   }
+  if (const auto since = near_limit_since_.find(id); since != near_limit_since_.end()) {
+    store.near_limit_for = now.boot - since->second;
+  }
   if (const auto load = loads_.find(id); load != loads_.end()) {
     store.sick = load->second.sick();
     store.recovering = load->second.recovering();
@@ -400,8 +457,9 @@ PlacementRange PlacementView::RangeOf(const ClockReading& now,
       it != returns_.end() && now.boot < it->second.at + it->second.pause) {
     range.returned_to = it->second.store;
   }
-  if (const auto it = learner_since_.find(id); it != learner_since_.end()) {
-    range.learner_for = now.boot - it->second;
+  if (const auto it = learners_.find(id); it != learners_.end()) {
+    range.learner_for = now.boot - it->second.advanced_at.value_or(it->second.since);
+    range.learner_advances = CopyAdvances(now, range.id);
   }
   const auto backoff = backoff_until_.find(id);
   if (backoff != backoff_until_.end() && now.boot < backoff->second) range.blocked = true;
@@ -415,7 +473,17 @@ PlacementSnapshot PlacementView::Snapshot(const ClockReading& now) const {
     snapshot.collections.push_back(range::ToPlacementCollection(collection));
   }
   snapshot.ranges.reserve(ranges_.size());
-  for (const auto& [id, descriptor] : ranges_) snapshot.ranges.push_back(RangeOf(now, descriptor));
+  std::multimap<uint64_t, uint64_t> refusals;  // Maps ranges to stores.
+  for (const auto& [store, load] : loads_) {
+    for (const uint64_t range : load.refused_range_ids()) refusals.emplace(range, store);
+  }
+  for (const auto& [id, descriptor] : ranges_) {
+    PlacementRange& range = snapshot.ranges.emplace_back(RangeOf(now, descriptor));
+    for (auto [it, end] = refusals.equal_range(id); it != end; ++it) {
+      range.refused_by.emplace_back(it->second);
+    }
+    for (const Cut& cut : cuts_) range.is_unmeasured |= range::Overlaps(cut.whole, descriptor);
+  }
   snapshot.pairs = ColocationPairs(now);
   return snapshot;
 }

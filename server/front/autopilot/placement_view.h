@@ -9,6 +9,7 @@
 
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
 #include <utility>
@@ -58,6 +59,10 @@ class PlacementView {
   Duration SilentFor(const ClockReading& now, uint64_t store) const;
   // Returns true if the last request to the store has failed.
   bool IsUnresponsive(uint64_t store) const { return unresponsive_.count(store) != 0; }
+  // Returns true if the copy to a learner of the range has lately advanced.
+  bool CopyAdvances(const ClockReading& now, RangeId range) const;
+  // Returns true if the store says that it lacks the room for a copy of the range.
+  bool HasRefused(StoreId store, RangeId range) const;
   // Returns true if a store is near its limit while another has room.
   bool CanRelieveAStore() const;
   // Returns the store that last claimed to lead the range. The result is not set if none does.
@@ -88,6 +93,19 @@ class PlacementView {
   struct MeanLoad {
     range::LastingLoad load;
     Instant at;
+    bool is_guess = false;  // It is half the load of a large range that was split.
+  };
+  // The learners of one generation of a range.
+  struct Learners {
+    Instant since;
+    std::optional<Instant> advanced_at{};
+    std::map<uint64_t, uint64_t> copied_bytes{};  // By store.
+    int restarts = 0;
+  };
+  // The parts of a large range that was split, which are not measured yet.
+  struct Cut {
+    range::RangeDescriptor whole;
+    Instant until;
   };
 
   void PutRange(const ClockReading& now, const range::RangeDescriptor& range);
@@ -95,6 +113,9 @@ class PlacementView {
                  const range::RangeDescriptor& left);
   // Moves the lasting load of a range towards what its leader has just reported.
   void FollowLoad(const ClockReading& now, uint64_t range);
+  void FollowCopy(const ClockReading& now, const type::v1::CopyProgress& copy);
+  // Takes from a report what it says about the store's limit and about copies.
+  void FollowStore(const ClockReading& now, const type::v1::StoreLoad& load);
   void PutLeader(const ClockReading& now, uint64_t range, StoreId leader);
   // Treats a keyspace whose leader has changed without this controller as if balancing had moved
   // it. So `etcdctl move-leader` lasts, and clients of etcd see few changes of the leader.
@@ -124,6 +145,8 @@ class PlacementView {
   // When each store that was away answered again. The value is max() while it is still away.
   std::map<uint64_t, Instant> back_at_;
   std::map<uint64_t, type::v1::StoreLoad> loads_;
+  std::map<uint64_t, Instant> near_limit_since_;
+  std::vector<Cut> cuts_;
   std::map<std::string, PreviousLoad> split_loads_;  // By the start key of each half.
   std::map<std::string, MeanLoad> lasting_loads_;    // By start key, which halves inherit.
   // The key of this map and of all that follow is the range id.
@@ -134,7 +157,7 @@ class PlacementView {
   std::map<uint64_t, type::v1::RangeLoad> range_loads_;
   std::map<uint64_t, PreviousLoad> previous_loads_;
   std::map<uint64_t, std::vector<StoreId>> lagging_;
-  std::map<uint64_t, Instant> learner_since_;  // Restarts with each generation.
+  std::map<uint64_t, Learners> learners_;
   std::map<uint64_t, Instant> moved_at_;
   std::map<uint64_t, Departure> lease_departures_;
   std::map<uint64_t, Departure> replica_departures_;

@@ -209,6 +209,7 @@ class StorePort {
   virtual uint64_t ShownDirectly(uint64_t /*keyspace*/) const { return 0; }
   // Lists the ranges that the store leads with a valid lease, ordered by id.
   virtual std::vector<LedRange> ListLed(const ClockReading& now) const = 0;
+  virtual range::CopyReport ReportCopies(const ClockReading& /*now*/) const { return {}; }
   virtual range::Fitness OwnFitness() const { return range::Fitness::kWell; }
   // See range::Store::health. Null means that the store knows of no trouble.
   virtual const range::Health* Health() const { return nullptr; }

@@ -38,6 +38,9 @@ class RangeStorePort final : public StorePort {
   std::vector<range::RangeTally>* Tallies() override;
   uint64_t ShownDirectly(uint64_t id) const override { return store_->ShownDirectly(id); }
   std::vector<LedRange> ListLed(const ClockReading& now) const override;
+  range::CopyReport ReportCopies(const ClockReading& now) const override {
+    return store_->ReportCopies(now);
+  }
   range::Fitness OwnFitness() const override;
   const range::Health* Health() const override { return &store_->health(); }
   void SetStores(const std::vector<type::v1::StoreDescriptor>& stores) override {

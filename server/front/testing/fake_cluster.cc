@@ -161,14 +161,14 @@ struct FakeCluster::Node final : StorePort, PeerPort, StoresPort {
   type::v1::RangeLoad TotalLoad(const ClockReading&) override { return {}; }
   std::vector<LedRange> ListLed(const ClockReading&) const override {
     std::vector<LedRange> led;
-    for (const auto& [range_id, range] : cluster->ranges_) {
-      if (cluster->Leader(range_id) != id) continue;
-      led.push_back({RangeId(range_id), 0, {}});
-      const auto lagging = cluster->lagging.find(range_id);
-      if (lagging != cluster->lagging.end()) led.back().lagging = {StoreId(lagging->second)};
+    for (const auto& [key, range] : cluster->ranges_) {
+      if (cluster->Leader(key) != id) continue;
+      led.push_back({RangeId(key), 0, {}});
+      if (cluster->lagging.contains(key)) led.back().lagging = {StoreId(cluster->lagging[key])};
     }
     return led;
   }
+  range::CopyReport ReportCopies(const ClockReading&) const override { return cluster->copies[id]; }
   uint64_t ClockVersion(const ClockReading& now) override {
     const auto wall_us = static_cast<uint64_t>(now.wall_us);
     return (wall_us / 1000 << 16) + (wall_us % 1000 << 16) / 1000;

@@ -150,6 +150,7 @@ class FakeCluster {
   int handovers_to_refuse = 0;  // This many of the next lease transfers are refused.
   // Maps a range to the store whose replica needs a snapshot.
   std::map<uint64_t, uint64_t> lagging;
+  std::map<uint64_t, range::CopyReport> copies;  // Each store reports these.
   // These stores keep requests unanswered until Release executes them.
   std::set<uint64_t> stores_that_hold;
   void Release(uint64_t store);

@@ -299,6 +299,12 @@ Task<ReplicaChanger::Ending> ReplicaChanger::AskAddedStore() {
   if (!asked_since_.has_value()) asked_since_ = scheduler_->now().boot;
   const RangeAnswer answer = co_await AskForLoad(add_);
   answered_ = answer.ok();
+  const auto load = DecodeAnswer<type::v1::StoreLoad>(answer);
+  if (load.ok() && std::ranges::count(load->refused_range_ids(), range_id_) > 0) {
+    co_return RefusePrecondition(absl::StrCat("the disk of store ", add_,
+                                              " has no room for a copy of range ", range_id_,
+                                              ": free space there, or take another store"));
+  }
   if (answered_) co_return std::nullopt;
   const std::string silence = absl::StrCat("store ", add_, " does not answer");
   if (scheduler_->now().boot < *asked_since_ + kAnswerWaitMax) co_return co_await Pause(silence);
