@@ -106,6 +106,18 @@ TEST(Autopilot, SplitsWhereTheDeciderSaysAndTellsWhy) {
   EXPECT_EQ(child.decisions(0).reason(), "it was split off range 2: 3,100 requests/s for 10 s");
 }
 
+TEST(Autopilot, MakesAllCutsOfAVerdict) {
+  FakeCluster cluster(3, WithAutopilot());
+  cluster.reviews[2] = Busy(Full("k"));
+  cluster.reviews[2].split.further_keys = {Full("m"), Full("p")};
+  cluster.Settle();
+  cluster.reviews[2] = Quiet();
+  cluster.Advance(milliseconds(1));
+  for (const char* key : {"k", "m", "p"}) {
+    EXPECT_EQ(cluster.InDirectory(Full(key)).start_key(), Full(key));
+  }
+}
+
 TEST(Autopilot, ReviewsAllRangesInASecondAFewAtATime) {
   FrontOptions options = WithAutopilot();
   options.autopilot.ranges_max = 1;

@@ -93,6 +93,20 @@ TEST_F(ColocationRequestsTest, ExpiresAfterTenMinutesAndCoolsDown) {
   EXPECT_TRUE(AddOrRenew());
 }
 
+TEST_F(ColocationRequestsTest, DoesNotAgeDuringItsCopy) {
+  AddOrRenew();
+  left.add_replicas()->set_store_id(3);
+  right.add_replicas()->set_store_id(3);
+  right.mutable_replicas(0)->set_role(type::v1::REPLICA_ROLE_LEARNER);
+  const auto follow_for = [this](int count) {
+    for (int i = 0; i < count; ++i) requests.FollowCopy(now += minutes(1), left, right);
+    return requests.IsActive(now, left, right);
+  };
+  EXPECT_TRUE(follow_for(60));
+  right.mutable_replicas(0)->set_store_id(4);
+  EXPECT_FALSE(follow_for(2)) << "this copy goes elsewhere";
+}
+
 TEST_F(ColocationRequestsTest, AreLimitedInNumber) {
   for (uint64_t id = 100; id < 100 + ColocationRequests::kMax; ++id) {
     EXPECT_TRUE(requests.AddOrRenew(now, Range(id, "a", "m"), right, 0, ""));

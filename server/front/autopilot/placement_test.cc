@@ -233,6 +233,47 @@ TEST_F(PlacementTest, ANewControllerGoesOnWithACopyThatWasBegun) {
   EXPECT_EQ(cluster_.steps_taken, 3 * 2);
 }
 
+// Store 3 leaves, and the copy of range 2 to store 4 does not end.
+class LongCopyTest : public PlacementTest {
+ protected:
+  void SetUp() override {
+    PlacementTest::SetUp();
+    cluster_.copies_catch_up = false;
+    const auto leaves = Want(3, type::v1::STORE_STATE_DECOMMISSIONING);
+    ASSERT_TRUE(cluster_.Call(2, Rpc::kClusterDrainStore, leaves).ok());
+  }
+
+  // Returns why the move of range 2 has failed last, or "".
+  std::string FailureAfter(Duration time) {
+    RunFor(time);
+    const admin::v1::GetPlanResponse plan = Plan(1);
+    for (const auto& one : plan.done()) {
+      if (one.range_id() == 2 && one.outcome() == type::v1::DECISION_OUTCOME_FAILED)
+        return one.reason();
+    }
+    return "";
+  }
+};
+
+TEST_F(LongCopyTest, AMoveLastsAsLongAsItsCopyAdvances) {
+  cluster_.copies[2].advancing = {{RangeId(2), StoreId(4), 1000}};
+  EXPECT_EQ(FailureAfter(seconds(630)), "");
+  cluster_.copies.clear();
+  EXPECT_THAT(FailureAfter(seconds(600)), HasSubstr("failed: "));
+}
+
+TEST_F(LongCopyTest, AMoveEndsWhenItsTargetHasNoRoom) {
+  EXPECT_EQ(FailureAfter(seconds(5)), "");
+  cluster_.copies[4].refused = {RangeId(2)};
+  EXPECT_THAT(FailureAfter(seconds(10)), HasSubstr("store 4 has no room for the copy"));
+  EXPECT_THAT(Members(2), ElementsAre(1, 2, 3));
+  admin::v1::ChangeReplicasRequest add;
+  add.set_range_id(2);
+  add.set_add_store_id(4);
+  EXPECT_THAT(cluster_.Call(1, Rpc::kClusterChangeReplicas, add).result->message,
+              HasSubstr("has no room for a copy of range 2"));
+}
+
 TEST_F(PlacementTest, RefusesToEmptyAStoreWhoseReplicasHaveNowhereToGo) {
   ASSERT_TRUE(
       cluster_.Call(1, Rpc::kClusterDrainStore, Want(4, type::v1::STORE_STATE_DECOMMISSIONING))
