@@ -2,7 +2,10 @@
 
 #include "server/net/gateway/json_decoder.h"
 
+#include <algorithm>
+#include <memory>
 #include <nlohmann/json.hpp>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -10,9 +13,11 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
+#include "google/protobuf/message.h"
 #include "google/protobuf/util/json_util.h"
 #include "google/protobuf/util/type_resolver.h"
 #include "google/protobuf/util/type_resolver_util.h"
+#include "server/net/gateway/long_values.h"
 #include "server/net/transport/message_reader.h"
 
 namespace rasputin::server {
@@ -99,6 +104,26 @@ absl::Status CheckJson(absl::string_view json, const google::protobuf::Descripto
   return absl::InvalidArgumentError(message);
 }
 
+absl::StatusOr<absl::Cord> EncodeJson(absl::string_view json,
+                                      const google::protobuf::Descriptor* type) {
+  namespace util = google::protobuf::util;
+  static util::TypeResolver* const kResolver = util::NewTypeResolverForDescriptorPool(
+      kTypeUrlPrefix, google::protobuf::DescriptorPool::generated_pool());
+  if (absl::Status checked = CheckJson(json, type); !checked.ok()) return checked;
+  util::JsonParseOptions options;
+  options.ignore_unknown_fields = true;
+  const std::string url = absl::StrCat(kTypeUrlPrefix, "/", type->full_name());
+  std::string message;
+  // Protobuf's own complaints quote keys and values, so they are not returned.
+  if (util::JsonToBinaryString(kResolver, url, {json.data(), json.size()}, &message, options)
+          .ok()) {
+    return absl::Cord(std::move(message));
+  }
+  return absl::InvalidArgumentError(
+      absl::StrCat("proto: invalid value for a field of ", type->full_name(),
+                   "; check the types and the nesting, and send bytes in base64"));
+}
+
 }  // namespace
 
 absl::Status JsonDecoder::Split(absl::string_view bytes, bool last, size_t message_bytes_max,
@@ -131,12 +156,12 @@ absl::Status JsonDecoder::Split(absl::string_view bytes, bool last, size_t messa
 
 size_t JsonDecoder::Scan(absl::string_view bytes, size_t values_max) {
   for (size_t at = 0; at < bytes.size(); ++at) {
-    const char byte = bytes[at];
     if (in_string_) {
-      in_string_ = escaped_ || byte != '"';
-      escaped_ = !escaped_ && byte == '\\';
+      at = SkipToQuote(bytes, at);
+      if (at < bytes.size()) in_string_ = std::exchange(escaped_, false);
       continue;
     }
+    const char byte = bytes[at];
     const bool opens = byte == '{' || byte == '[';
     in_string_ = byte == '"';
     if (opens) ++depth_;
@@ -145,6 +170,14 @@ size_t JsonDecoder::Scan(absl::string_view bytes, size_t values_max) {
     if (depth_ == 0 || depth_ > kDepthMax || values_ > values_max) return at + 1;
   }
   return bytes.size();
+}
+
+size_t JsonDecoder::SkipToQuote(absl::string_view bytes, size_t at) {
+  const size_t end = std::min(bytes.find('"', at), bytes.size());
+  size_t backslashes = 0;
+  while (at + backslashes < end && bytes[end - backslashes - 1] == '\\') ++backslashes;
+  escaped_ = (backslashes % 2 == 1) != (escaped_ && at + backslashes == end);
+  return end;
 }
 
 absl::Status JsonDecoder::CheckBounds(size_t message_bytes_max) const {
@@ -160,23 +193,18 @@ absl::Status JsonDecoder::CheckBounds(size_t message_bytes_max) const {
 }
 
 absl::StatusOr<absl::Cord> JsonDecoder::Convert(absl::Cord text) const {
-  namespace util = google::protobuf::util;
-  static util::TypeResolver* const kResolver = util::NewTypeResolverForDescriptorPool(
-      kTypeUrlPrefix, google::protobuf::DescriptorPool::generated_pool());
   const absl::string_view json = text.Flatten();
-  if (absl::Status checked = CheckJson(json, type_); !checked.ok()) return checked;
-  util::JsonParseOptions options;
-  options.ignore_unknown_fields = true;
-  const std::string url = absl::StrCat(kTypeUrlPrefix, "/", type_->full_name());
-  std::string message;
-  // Protobuf's own complaints quote keys and values, so they are not returned.
-  if (util::JsonToBinaryString(kResolver, url, {json.data(), json.size()}, &message, options)
-          .ok()) {
-    return absl::Cord(std::move(message));
+  LongValues long_values;
+  if (const std::optional<std::string> shortened = long_values.TakeFrom(json)) {
+    const absl::StatusOr<absl::Cord> bytes = EncodeJson(*shortened, type_);
+    if (!bytes.ok()) return bytes.status();
+    const std::unique_ptr<google::protobuf::Message> message(
+        google::protobuf::MessageFactory::generated_factory()->GetPrototype(type_)->New());
+    if (message->ParseFromString(std::string(*bytes)) && long_values.PutInto(message.get())) {
+      return absl::Cord(message->SerializeAsString());
+    }
   }
-  return absl::InvalidArgumentError(
-      absl::StrCat("proto: invalid value for a field of ", type_->full_name(),
-                   "; check the types and the nesting, and send bytes in base64"));
+  return EncodeJson(json, type_);
 }
 
 }  // namespace rasputin::server

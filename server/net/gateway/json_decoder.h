@@ -38,6 +38,8 @@ class JsonDecoder final : public BodyDecoder {
  private:
   // Returns how many of the bytes belong to the present object. It stops early at a bound.
   size_t Scan(absl::string_view bytes, size_t values_max);
+  // Returns the place of the next quote, or the end. `escaped_` then describes that place.
+  size_t SkipToQuote(absl::string_view bytes, size_t at);
   absl::Status CheckBounds(size_t message_bytes_max) const;
 
   const google::protobuf::Descriptor* const type_;
