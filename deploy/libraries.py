@@ -25,6 +25,9 @@ _GLIBC_LOCKED = (2, 28)
 _GLIBC = re.compile(r"(ld-linux.*|lib(anl|c|dl|m|mvec|pthread|resolv|rt|util))\.so\.\d+")
 # Each stands for a library that consists of headers, which the loader knows nothing of.
 _HEADERS = ("include/boost/version.hpp", "include/nlohmann/json.hpp")
+# Each stands for a library that the command line has linked in, unless it loads gRPC.
+_ARCHIVES = ("include/absl/base/config.h", "include/google/protobuf/message.h",
+             "include/grpc/grpc.h", "include/grpcpp/grpcpp.h", "include/re2/re2.h")
 _GCC_LICENCE = "GPL-3.0-only WITH GCC-exception-3.1"
 # None of these restricts the licence of a program that uses the library.
 _ACCEPTED_LICENCES = {"Apache-2.0", "BSD-2-Clause", "BSD-3-Clause", "BSL-1.0", "MIT", "Zlib",
@@ -208,7 +211,9 @@ def main() -> None:
     loaded = _loaded(options.programs)
     origin = _origin(loaded)
     carried = loaded if options.copy_to else []
-    headers = [origin.prefix / header for header in _HEADERS]
+    has_archives = (any(program.name == "rasputin" for program in options.programs) and
+                    not any(path.name.startswith("libgrpc") for path in loaded))
+    headers = [origin.prefix / header for header in _HEADERS + (_ARCHIVES if has_archives else ())]
     _write_notices(options.notices, sorted({origin.package(path) for path in carried + headers}))
     glibc, file = max((_glibc_needed(file), file) for file in options.programs + carried)
     if isinstance(origin, Environment) and glibc > _GLIBC_LOCKED:

@@ -1,9 +1,9 @@
 // Takes long values of base64 out of a request in JSON, and puts them into the parsed message.
 //
 // The parsers of JSON look at each character of a string several times, which would be most of the
-// cost of a large put. So they get a text with short stand-ins, and Abseil decodes the values. Every
-// string that is as long as a stand-in is taken out, so no other value can be mistaken for one. The
-// class is not thread-safe.
+// cost of a large put. So they get a text with short stand-ins, and Abseil decodes the values.
+// Every string that is as long as a stand-in is taken out, so no other value can be mistaken for
+// one. The class is not thread-safe.
 
 #ifndef RASPUTIN_SERVER_NET_GATEWAY_LONG_VALUES_H_
 #define RASPUTIN_SERVER_NET_GATEWAY_LONG_VALUES_H_

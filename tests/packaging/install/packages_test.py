@@ -122,16 +122,22 @@ class PackagesTest(harness.TestCase):
         self.assertIn("libc.so.6", foreign)
         self.assertEqual(foreign - glibc, set())
 
+    def test_with_debians_libraries_the_command_line_loads_no_part_of_grpc(self):
+        if self.environment:
+            self.skipTest("the locked toolchain has no archives")
+        self.assertNotRegex(run("ldd", self.root / "usr/bin/rasputin"), "grpc|protobuf|absl")
+
     def test_each_package_lists_its_libraries_with_their_licences(self):
         compiled_in = {"boost": "Boost Software License", "nlohmann": "Niels Lohmann"}
         shared = {**compiled_in, "protobuf": "Google", "libstdc": "GNU GENERAL PUBLIC LICENSE"}
         client = {**shared, "grpc": "Apache License", "curl": "Daniel Stenberg"}
+        linked_in = {**compiled_in, "protobuf": "Google", "grpc": "Apache License"}
         server = {**shared, "rocksdb": "Apache License"}
         documents = self.root / "usr/share/doc"
         for folder, expected in (
                 (self.unpacked / "share/doc/rasputin", client | server),
                 (self.wheel_data / "share/doc/rasputin", client | server),
-                (documents / "rasputin", client if self.environment else compiled_in),
+                (documents / "rasputin", client if self.environment else linked_in),
                 (documents / "rasputin-server", server if self.environment else compiled_in)):
             listed = harness.libraries(folder)
             for part, words in expected.items():
