@@ -42,7 +42,7 @@ import transactions
 _SECTIONS: dict[str, tuple[Callable[[Runner], None], Callable[[Results], str]]] = {
     "targets": (target_loads.measure, target_rows.report),
     "scale": (scale_loads.measure, functools.partial(target_rows.report, rows=scale_rows.ROWS)),
-    "crowds": (crowd_loads.measure, functools.partial(target_rows.report, rows=crowd_rows.ROWS)),
+    "crowds": (crowd_loads.measure, crowd_rows.report),
     "growth": (growth.measure, growth.report),
     "costs": (costs.measure, costs.report),
     "values": (sweeps.values, functools.partial(sweeps.report_sweep, "values")),
@@ -122,8 +122,8 @@ def _options() -> tuple[argparse.Namespace, list[str]]:
             ("--report", "measure nothing, and print the tables of this results.jsonl")):
         add(flag, type=pathlib.Path, metavar="PATH", help=sentence)
     add("--before", type=pathlib.Path, action="append", default=[], metavar="PATH",
-        help="a folder with an older rasputind, for the sections costs and plain; plain also "
-             "takes a second one")
+        help="a folder with an older rasputind, for the sections costs, crowds and plain; "
+             "plain also takes a second one")
     add("--server-flag", action="append", default=[], metavar="FLAG",
         help="a flag for rasputind, as in --server-flag=--autopilot=false")
     options, bench_flags = parser.parse_known_args()

@@ -11,6 +11,7 @@ import unittest
 import clusters
 import collection_loads
 import collection_rows
+import crowd_rows
 import endurance
 import keyspace_rows
 from results import Results
@@ -62,6 +63,16 @@ class CompareTest(unittest.TestCase):
             results.add("rasputin larger/pipelined get", index, {"errors": errors})
         self.assertIn("| <= 0 |  | not counted: 7 errors |",
                       target_rows.report(results, scale_rows.ROWS))
+
+    def test_a_crowd_stands_beside_an_older_program_only_if_one_was_named(self):
+        for before in ([], ["old"]):
+            results = Results(self.folder / f"{len(before)}.jsonl")
+            results.add("options", 0, {"rounds": 1, "rows": ["crowd-32"], "before": before})
+            for side, rate in (("", 8), ("etcd ", 2), ("older ", 5)):
+                results.add(f"{side}crowd in 32", 1, {"operations_per_second": rate})
+            report = crowd_rows.report(results)
+            self.assertIn("| 8 | etcd | 2 | 4 |", report)
+            self.assertEqual("| 5 | 1.6 |" in report, bool(before))
 
     def test_a_goal_of_no_failures_does_not_depend_on_etcd(self):
         for ours, etcd, result in ((0, 0, "goal met"), (0, 9, "goal met"),

@@ -18,6 +18,7 @@ import target_rows
 # Each connection is a client with one call under way.
 _CROWD = "--operations set --outstanding 256 --connections 256"
 _COMMITS = "--operations txn --outstanding 128 --lean-client"
+_LONE_COMMIT = "--operations txn --outstanding 1 --lean-client"
 
 
 def _loop(runner: Runner, name: str, cluster: Cluster, flags: str) -> Json:
@@ -31,16 +32,24 @@ def _in_turn(runner: Runner, loops: dict[str, Callable[[], Json]]) -> None:
             runner.measure(name, loops[name])
 
 
-def _crowds(runner: Runner, wanted: set[str]) -> None:
+def _side_by_side(runner: Runner, wanted: set[str], name: str, ranges: int, flags: str) -> None:
+    """Every load gets new clusters, because etcd slows down as its revisions pile up."""
+    sides: dict[str, Callable[[], Cluster]] = {name: runner.rasputin, f"etcd {name}": runner.etcd}
+    for programs in runner.options.before[:1]:
+        sides[f"older {name}"] = functools.partial(runner.rasputin, programs=programs)
     loops: dict[str, Callable[[], Json]] = {}
-    with contextlib.ExitStack() as stack:
-        for name, ranges in (("crowd in 1", 1), ("etcd crowd", 1), ("crowd in 1000", 1000)):
-            if name in wanted:
-                cluster = stack.enter_context(
-                    runner.etcd() if name.startswith("etcd") else runner.rasputin())
-                runner.fill(cluster, f"--pipeline --ranges {ranges}")
-                loops[name] = functools.partial(_loop, runner, name, cluster, _CROWD)
+    with runner.attempt(name), contextlib.ExitStack() as stack:
+        for side in filter(wanted.__contains__, sides):
+            cluster = stack.enter_context(sides[side]())
+            runner.fill(cluster, f"--pipeline --ranges {ranges}")
+            loops[side] = functools.partial(_loop, runner, side, cluster, flags)
         _in_turn(runner, loops)
+
+
+def _crowds(runner: Runner, wanted: set[str]) -> None:
+    for ranges in crowd_rows.RANGES:
+        _side_by_side(runner, wanted, f"crowd in {ranges}", ranges, _CROWD)
+    _side_by_side(runner, wanted, "lone commit in 3", 3, _LONE_COMMIT)
 
 
 def _fresh_keys(runner: Runner, wanted: set[str]) -> None:

@@ -35,12 +35,15 @@ measure() {  # PART
   case "$1" in
     keys)
       compare scale,crowds 3 --rows \
-        crowd,crowd-ranges,small-sets,1000-ranges,large-sets,small-gets,large-gets,hot-key
+        crowd,crowd-32,crowd-ranges,small-sets,1000-ranges,large-sets,small-gets,large-gets,hot-key
       ;;
     secret) compare secret 3 ;;
     latency) compare targets 1 --rows set-latency,get-latency,set-p99,get-p99,pipelined-sets ;;
     transactions) compare transactions 1 ;;
-    etcd) compare keyspace 1 --rows puts-gets,updates,watches,leader-kill ;;
+    etcd)
+      compare keyspace 1 --rows puts-gets,updates,watches,leader-kill || return
+      "${python[@]}" tests/bench/single_calls.py "$programs" --folder "$folder"
+      ;;
     growth) compare growth 3 --rows 12-nodes,2-stores --settle-seconds 190 ;;
     collections) compare collections 1 --rows appends,batches,log-reads,upload,objects ;;
     series) compare series 1 ;;

@@ -3,11 +3,12 @@
 Each store is held to the same small share of a core, so that the machine can stand for many. The
 clusters of a ratio run at the same time, so that both meet the same speed of the machine. Each
 begins with one range, and gets the load until it has stopped splitting and moving ranges. The calls
-under way grow with the stores.
+under way grow with the stores, up to a limit.
 """
 
 import concurrent.futures
 import contextlib
+import statistics
 import time
 from typing import NamedTuple
 
@@ -19,6 +20,9 @@ from target_rows import Figure, Row
 
 # With so many, small and large clusters both reach their highest rate.
 _CALLS_PER_STORE = 512
+# In a closed loop, nearly all calls pile up at the slowest store. One that leads 800 sets a second
+# answers this many within their deadline of 5 s.
+_CALLS_MAX = 3072
 # This keeps each store at its limit too, but leaves the copies of ranges more of its time.
 _CALLS_PER_STORE_AT_FIRST = 64
 # The data is scaled down with the processors, so that a copy takes about as long as on whole cores.
@@ -70,10 +74,12 @@ def _layout(cluster: Rasputin) -> str:
 
 
 def _loop(runner: Runner, cluster: Rasputin, shape: _Shape, calls_per_store: int) -> Json:
-    calls = calls_per_store * shape.nodes * shape.stores
+    calls = min(calls_per_store * shape.nodes * shape.stores, _CALLS_MAX)
     result = runner.loop(cluster, f"--operations set {_KEYS} --lean-client --outstanding {calls}")
     layout = _layout(cluster)
-    return {**result, "layout": layout, "ranges": len(layout.split())}
+    node_us = result["server_us_per_operation"].values()
+    return {**result, "layout": layout, "ranges": len(layout.split()),
+            "balance": statistics.mean(node_us) / max(node_us)}
 
 
 def _run(runner: Runner, trial: list[_Comparison]) -> None:
@@ -115,8 +121,9 @@ def measure(runner: Runner) -> None:
 
 
 def report(results: Results) -> str:
-    fields = (RATE, SERVERS_US, "p50_ms", "ranges", "settled_seconds")
+    fields = (RATE, SERVERS_US, "balance", "p50_ms", "max_ms", "ranges", "settled_seconds")
     return target_rows.report(results, ROWS) + "\n" + table(
-        ("nodes and stores", "sets/s", "us for a set", "p50, ms", "ranges", "last move after, s"),
+        ("nodes and stores", "sets/s", "us for a set", "mean node's time over the busiest",
+         "p50, ms", "slowest, ms", "ranges", "last move after, s"),
         ([name, *(cell(results.series(name, field)) for field in fields)]
          for trial in _TRIALS for one in trial for name in one.shapes() if results.named(name)))

@@ -22,7 +22,7 @@ _CALL_SECONDS = 600
 
 
 @functools.cache
-def _protos() -> Protos:
+def protos() -> Protos:
     with tempfile.NamedTemporaryFile() as file:
         clusters.run("protoc", f"-I{builds.ROOT}/third_party", "--include_imports",
                      f"-o{file.name}", "etcd/rpc.proto")
@@ -33,8 +33,8 @@ class Client:
     """Makes the calls that `rasputin bench` does not know."""
 
     def __init__(self, channel: grpc.Channel) -> None:
-        self._methods = {**_protos().methods("etcdserverpb.KV", channel),
-                         **_protos().methods("etcdserverpb.Maintenance", channel)}
+        self._methods = {**protos().methods("etcdserverpb.KV", channel),
+                         **protos().methods("etcdserverpb.Maintenance", channel)}
 
     def call(self, method: str, timeout: float = _CALL_SECONDS, **fields: object) -> Any:
         send, request = self._methods[method]
