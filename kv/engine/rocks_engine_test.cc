@@ -651,6 +651,32 @@ TEST_F(RocksEngineTest, ReportsPressureAndThenStopsWritesWhileCompactionsAreBehi
   MustWrite(batch, engine.get());
 }
 
+// The copy lies over a row of level 0, so every version of RocksDB leaves tables there.
+TEST_F(RocksEngineTest, TheManyTablesOfALargeCopyNeitherSlowNorStopWrites) {
+  options_.table_bytes = 4 << 10;
+  options_.staging_leaves_free_bytes = 0;
+  std::unique_ptr<Engine> engine = Open();
+  rocksdb::Env::Default()->SetBackgroundThreads(0, rocksdb::Env::LOW);
+  EngineBatch batch;
+  for (int number = 1000; number < 1200; ++number) batch.Put(std::to_string(number), "old");
+  for (int flushes = 0; flushes < 2; ++flushes) {
+    MustWrite(batch, engine.get());
+    while (engine->StartFlush().ok() && engine->UnflushedBytes() > 0) std::this_thread::yield();
+  }
+  const auto staged = engine->NewIngest({{"1", "2"}}).value();
+  std::mt19937 random(1);
+  std::string value(4 << 10, ' ');
+  for (int number = 1000; number < 1200; ++number) {
+    for (char& byte : value) byte = static_cast<char>(random());
+    EXPECT_EQ(staged->Put(std::to_string(number), value), absl::OkStatus());
+  }
+  EXPECT_EQ(engine->Ingest(staged.get()), absl::OkStatus());
+  EXPECT_GT(engine->Debt().level0_tables, kRocksDbIngestsSeveralTables ? 60u : 0u);
+  EXPECT_EQ(engine->Debt().pressure, 0);
+  EXPECT_EQ(engine->Write(batch), absl::OkStatus());
+  rocksdb::Env::Default()->SetBackgroundThreads(1, rocksdb::Env::LOW);
+}
+
 TEST_F(RocksEngineTest, ABlockingEngineTakesEveryWriteWhileCompactionsAreBehind) {
   options_.blocking = true;
   options_.memtable_bytes = 64 << 10;

@@ -2,8 +2,12 @@
 
 #include "kv/engine/rocks_throttle.h"
 
+#include <rocksdb/metadata.h>
+
 #include <algorithm>
 #include <string>
+#include <utility>
+#include <vector>
 
 #include "absl/strings/numbers.h"
 #include "kv/engine/rocks_status.h"
@@ -11,7 +15,8 @@
 namespace rasputin::kv {
 
 RocksThrottle::RocksThrottle(const rocksdb::Options& options)
-    : tables_{static_cast<uint64_t>(options.level0_slowdown_writes_trigger / 2),
+    : full_table_bytes_(options.target_file_size_base),
+      tables_{static_cast<uint64_t>(options.level0_slowdown_writes_trigger / 2),
               static_cast<uint64_t>(options.level0_stop_writes_trigger)},
       bytes_{options.soft_pending_compaction_bytes_limit / 2,
              options.hard_pending_compaction_bytes_limit} {}
@@ -32,6 +37,23 @@ EngineDebt RocksThrottle::debt() const {
   return debt_;
 }
 
+// Listing the tables of a large store takes milliseconds, and each table of a copy is announced.
+uint64_t RocksThrottle::CountContinuations(rocksdb::DB* db) {
+  uint64_t version = 0;
+  db->GetIntProperty(rocksdb::DB::Properties::kCurrentSuperVersionNumber, &version);
+  if (std::exchange(counted_in_, version) == version) return continuations_;
+  rocksdb::ColumnFamilyMetaData all;
+  db->GetColumnFamilyMetaData(&all);
+  const std::vector<rocksdb::SstFileMetaData>& newest_first = all.levels.front().files;
+  continuations_ = 0;
+  for (size_t i = 1; i < newest_first.size(); ++i) {
+    const rocksdb::SstFileMetaData& before = newest_first[i];
+    continuations_ +=
+        before.size >= full_table_bytes_ && before.largestkey < newest_first[i - 1].smallestkey;
+  }
+  return continuations_;
+}
+
 void RocksThrottle::Measure(rocksdb::DB* db) {
   using Properties = rocksdb::DB::Properties;
   const std::lock_guard<std::mutex> measuring(measuring_);
@@ -41,10 +63,12 @@ void RocksThrottle::Measure(rocksdb::DB* db) {
   db->GetProperty(Properties::kNumFilesAtLevelPrefix + "0", &text);
   db->GetIntProperty(Properties::kEstimatePendingCompactionBytes, &bytes);
   if (!absl::SimpleAtoi(text, &tables)) return;
+  const uint64_t runs =
+      tables <= tables_.from ? tables : tables - std::min(tables, CountContinuations(db));
   const std::lock_guard<std::mutex> lock(mutex_);
   debt_.level0_tables = tables;
   debt_.pending_bytes = bytes;
-  debt_.pressure = std::max(tables_.PressureOf(tables), bytes_.PressureOf(bytes));
+  debt_.pressure = std::max(tables_.PressureOf(runs), bytes_.PressureOf(bytes));
 }
 
 void RocksThrottle::OnCompactionCompleted(rocksdb::DB* db, const rocksdb::CompactionJobInfo& job) {

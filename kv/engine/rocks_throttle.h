@@ -43,9 +43,17 @@ class RocksThrottle : public rocksdb::EventListener {
     uint64_t to;
   };
 
+  // Returns how many tables of level 0 only continue the one before them. The caller holds
+  // `measuring_`.
+  uint64_t CountContinuations(rocksdb::DB* db);
+
+  const uint64_t full_table_bytes_;
   const Limits tables_;
   const Limits bytes_;
-  std::mutex measuring_;      // An older measurement must not replace a newer one.
+  std::mutex measuring_;  // An older measurement must not replace a newer one.
+  // The last count, and the number of RocksDB's set of tables at that time.
+  uint64_t continuations_ = 0;
+  uint64_t counted_in_ = 0;
   mutable std::mutex mutex_;  // Protects the rest.
   EngineDebt debt_;
   absl::Status failure_;

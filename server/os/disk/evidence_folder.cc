@@ -20,8 +20,9 @@ namespace rasputin::server {
 namespace {
 
 constexpr size_t kEvidenceListedMax = 10;
-// Evidence leaves a fifth of the disk free, but not more than this.
-constexpr uintmax_t kFreeBesideEvidenceBytes = uintmax_t{8} << 30;
+// Evidence leaves a fifth of the disk free, but not more than this. The new copy of the range needs
+// that room, and a range of 8 GiB may grow to twice its size and have history too.
+constexpr uintmax_t kFreeBesideEvidenceBytes = uintmax_t{32} << 30;
 
 }  // namespace
 
