@@ -239,10 +239,13 @@ bool IncomingSnapshots::HasSlotFor(const storage::v1::SnapshotHeader& header) co
 // disk.
 uint64_t IncomingSnapshots::NeededBytes(const storage::v1::SnapshotHeader& header) const {
   uint64_t bytes = header.size_bytes();
+  // The first compaction writes the copy again. Old rows can be purged to make that room.
+  uint64_t rewritten = bytes;
   for (const kv::KeySpan& span : kv::SpansOf(BoundsOf(header.range()))) {
     bytes -= std::min(bytes, engine_->ApproximateSeparatedBytes(span.begin, span.end));
+    rewritten -= std::min(rewritten, engine_->ApproximateBytes(span.begin, span.end));
   }
-  return bytes > options_->snapshot_small_bytes ? bytes : 0;
+  return bytes > options_->snapshot_small_bytes ? bytes + rewritten : 0;
 }
 
 bool IncomingSnapshots::HasRoom(uint64_t bytes) const {

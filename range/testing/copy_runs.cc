@@ -234,7 +234,7 @@ std::string CopiesOntoASmallDisk(uint64_t seed) {
   const auto refused = [&run] {
     return run.cluster.store(run.receiver).ReportCopies(run.cluster.NowAt(run.receiver)).refused;
   };
-  run.cluster.engine(run.receiver).SetRoomToStage(150'000);
+  run.cluster.engine(run.receiver).SetRoomToStage(300'000);  // The copy fits only once.
   CHECK(run.cluster.AddLearner(CopyRun::kRange, run.receiver));
   run.WriteFor(2'000);
   if (run.Counters(run.receiver).snapshot_bytes_staged > 0) return "Room: a copy cannot fit";
