@@ -36,6 +36,8 @@ ROWS = (
           ">= 3", ">= 5"),
     _over("neighbour", "a neighbour's set beside gets from a slow disk, p50, ms",
           "neighbour beside gets", "neighbour alone", "p50_ms", "<= 3", "<= 1.5"),
+    _over("neighbour", "the same beside 4 callers, who leave the processors idle",
+          "neighbour beside few gets", "neighbour alone", "p50_ms", "<= 3", "<= 1.5"),
     _over("large-values", "1 MiB values, MB/s of three replicas", "large set", "disk",
           "megabytes_per_second", ">= 0.32", ">= 0.42"),
     _over("beside-upload", "p99 of sets beside an upload, ms", "beside-upload rasputin",

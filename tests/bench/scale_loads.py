@@ -92,15 +92,17 @@ def slow_disk(runner: Runner, wanted: set[str]) -> None:
         with disk.switched_on():
             return runner.loop(cluster, flags)
 
-    def beside_gets() -> Json:
+    def beside_gets(callers: int) -> Json:
         with disk.switched_on(), concurrent.futures.ThreadPoolExecutor() as pool:
             cold = pool.submit(runner.loop, cluster,
-                               f"{gets} 64 --seconds {runner.options.seconds + 0.5}")
+                               f"{gets} {callers} --seconds {runner.options.seconds + 0.5}")
             result = runner.loop(cluster, sets)
             return {**result, "errors": result["errors"] + cold.result()["errors"]}
 
     loops = {"1 caller": lambda: slowly(f"{gets} 1"), "64 callers": lambda: slowly(f"{gets} 64"),
-             "neighbour alone": lambda: slowly(sets), "neighbour beside gets": beside_gets}
+             "neighbour alone": lambda: slowly(sets),
+             "neighbour beside gets": lambda: beside_gets(64),
+             "neighbour beside few gets": lambda: beside_gets(4)}
     with cluster:
         cluster.cli("collection", "create", "neighbour")
         runner.fill(cluster, f"--pipeline --keys {keys}")
