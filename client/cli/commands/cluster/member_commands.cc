@@ -4,15 +4,14 @@
 
 #include <algorithm>
 #include <map>
-#include <optional>
 #include <set>
 #include <string>
-#include <utility>
 #include <vector>
 
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
 #include "client/admin.h"
+#include "client/cli/commands/cluster/copy_watch.h"
 #include "client/cli/commands/cluster/store_table.h"
 #include "client/cli/commands/commands.h"
 #include "client/cli/context/exit_code.h"
@@ -26,22 +25,6 @@ namespace {
 
 using type::v1::RangeDescriptor;
 
-// Returns how much of its copy the added store has taken, or nullopt if that does not advance.
-std::optional<uint64_t> FindCopiedBytes(const Context& context,
-                                        const admin::v1::ChangeReplicasRequest& request) {
-  ClientOptions options = context.options;
-  options.deadline = ClientOptions().deadline;
-  const auto listed = Admin(options).ListStores();
-  if (!listed.ok()) return std::nullopt;
-  for (const admin::v1::StoreStatus& status : listed->statuses()) {
-    for (const type::v1::CopyProgress& copy : status.load().copies()) {
-      if (copy.range_id() == request.range_id() && copy.store_id() == request.add_store_id())
-        return copy.copied_bytes();
-    }
-  }
-  return std::nullopt;
-}
-
 // Shows on the status line which step a change of the range has reached. Without --timeout, it
 // waits for as long as the copy gets further.
 absl::StatusOr<admin::v1::ChangeReplicasResponse> ChangeShown(
@@ -50,11 +33,10 @@ absl::StatusOr<admin::v1::ChangeReplicasResponse> ChangeShown(
   status.SetActivity(absl::StrCat("changing the replicas of range ", request.range_id()));
   const auto show = [&status](const std::string& step) { status.SetActivity(step); };
   auto response = admin->ChangeReplicas(request, show);
-  std::optional<uint64_t> copied;
-  while (!response.ok() && !context.line.Has("timeout") &&
-         (absl::IsDeadlineExceeded(response.status()) || OutcomeIsUnknown(response.status()))) {
-    const std::optional<uint64_t> before = std::exchange(copied, FindCopiedBytes(context, request));
-    if (copied <= before) break;
+  CopyWatch copy(admin, request.range_id());
+  while (!response.ok() &&
+         (absl::IsDeadlineExceeded(response.status()) || OutcomeIsUnknown(response.status())) &&
+         !context.line.Has("timeout") && copy.HasAdvanced()) {
     response = admin->ChangeReplicas(request, show);
   }
   status.SetActivity("");

@@ -15,6 +15,7 @@
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
 #include "client/admin.h"
+#include "client/cli/commands/cluster/copy_watch.h"
 #include "client/cli/commands/commands.h"
 #include "client/cli/context/exit_code.h"
 #include "client/cli/context/status_line.h"
@@ -27,6 +28,7 @@ using type::v1::RangeComparison;
 using type::v1::RangeDescriptor;
 
 // A comparison waits half a minute for a replica that is being replaced, so this is ten minutes.
+// They begin anew if a copy has advanced meanwhile.
 constexpr int kComparisonsAfterVerdictMax = 20;
 
 struct VerifiedRange {
@@ -76,10 +78,12 @@ VerifiedRange VerifyOneRange(const Context& context, Admin* admin, const RangeDe
   verified.range = range;
   context.status_line->SetActivity(absl::StrCat("comparing range ", range.range_id()));
   CompareOnce(admin, trusted_store, &verified);
-  for (int i = 0; i < kComparisonsAfterVerdictMax && AwaitsReplacement(verified); ++i) {
+  CopyWatch copy(admin, range.range_id());
+  for (int i = 1; AwaitsReplacement(verified); ++i) {
     context.status_line->SetActivity(
         absl::StrCat("replacing replicas of range ", range.range_id()));
     CompareOnce(admin, /*trusted_store=*/0, &verified);
+    if (i % kComparisonsAfterVerdictMax == 0 && !copy.HasAdvanced()) break;
   }
   return verified;
 }
