@@ -65,7 +65,7 @@ class Writer:
 
 
 def describe(cluster: Nodes) -> Any:
-    """Returns the log's range as its leader sees it."""
+    """Returns the range of the collection `big` as its leader sees it."""
     ranges = cluster.check("--output=json", "range", "ls", "--collection=big").stdout
     (only,) = json.loads(ranges)
     return json.loads(cluster.check("--output=json", "range", "describe", only["range_id"]).stdout)
@@ -78,18 +78,26 @@ def voters(cluster: Nodes) -> set[int]:
     return {int(one["store_id"]) for one in replicas} if is_plain else set()
 
 
+def list_nodes(cluster: Nodes) -> dict[int, int]:
+    """Returns the node of each store."""
+    endpoints = [cluster.endpoint(node) for node in range(cluster.count)]
+    stores = json.loads(cluster.check("--output=json", "store", "ls").stdout)
+    return {one["store_id"]: endpoints.index(one["client_address"]) for one in stores}
+
+
+def count_snapshots(cluster: Nodes) -> int:
+    """Returns how many snapshots of the range all nodes have installed. They need --verbose."""
+    installed = f"(snapshot-installed range={describe(cluster)['range_id']} "
+    return sum(cluster.said(node).count(installed) for node in range(cluster.count))
+
+
 def log_mib(cluster: Nodes, node: int) -> int:
     return len(list(cluster.storage(node).glob("log/segment-*"))) * 16
 
 
 def watch(name: str, cluster: Nodes, writer: Writer, is_done: Callable[[], bool]) -> None:
     """Prints what happens until the condition holds."""
-    installed = f"(snapshot-installed range={describe(cluster)['range_id']} "
-
-    def count_snapshots() -> int:
-        return sum(cluster.said(node).count(installed) for node in range(4))
-
-    began, written, snapshots = time.monotonic(), writer.written_mib, count_snapshots()
+    began, written, snapshots = time.monotonic(), writer.written_mib, count_snapshots(cluster)
     writer.longest_wait = 0
     log_peak = memory_peak = 0
     while not (done := is_done()) and time.monotonic() < began + 100:
@@ -100,7 +108,7 @@ def watch(name: str, cluster: Nodes, writer: Writer, is_done: Callable[[], bool]
     seconds = time.monotonic() - began
     paced = sum(cluster.metrics(node).get(PACED, 0) for node in cluster.running())
     print(f"{name}: {'done' if done else 'NOT done'} after {seconds:.0f} s; "
-          f"snapshots {count_snapshots() - snapshots}; "
+          f"snapshots {count_snapshots(cluster) - snapshots}; "
           f"writes {(writer.written_mib - written) / seconds:.0f} MiB/s, "
           f"longest wait {writer.longest_wait:.1f} s, "
           f"slowed {paced:.0f} s; "
@@ -114,9 +122,7 @@ def measure(cluster: Nodes, writer: Writer, arguments: argparse.Namespace) -> No
     writer.mib_per_second = arguments.away_write_mib
     led = describe(cluster)
     store = min(voters(cluster) - {int(led["store_id"])})
-    stores = json.loads(cluster.check("--output=json", "store", "ls").stdout)
-    (address,) = (one["client_address"] for one in stores if one["store_id"] == store)
-    node = [cluster.endpoint(node) for node in range(4)].index(address)
+    node = list_nodes(cluster)[store]
     cluster.kill(node)
     time.sleep(15)  # The others take it for dead after ten seconds.
     cluster.start(node)
