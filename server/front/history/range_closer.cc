@@ -105,7 +105,8 @@ void RangeCloser::Job::NoteAnswer(const Span& span,
   if (!api::KeyInBounds(span.start, closed.descriptor.start_key(), end)) {
     return waiting.push_back(span);
   }
-  if (request.at != 0) NoteFloor(span, *closed);
+  const bool goes_on = !end.empty() && end < span.end;
+  if (request.at != 0) NoteFloor({span.start, goes_on ? end : span.end}, *closed);
   result.floor = std::max(result.floor, closed->floor());
   result.horizon = std::max(result.horizon, closed->horizon());
   if (closed->start_version() > result.start.version) {
@@ -117,7 +118,7 @@ void RangeCloser::Job::NoteAnswer(const Span& span,
     uint64_t& ended_before = result.ended_before[api::CollectionOf(span.start)];
     ended_before = std::max(ended_before, closed->ended_before());
   }
-  if (!end.empty() && end < span.end) waiting.push_back({end, span.end});
+  if (goes_on) waiting.push_back({end, span.end});
 }
 
 void RangeCloser::Job::NoteFloor(const Span& span, const storage::v1::CloseResult& closed) {
