@@ -23,6 +23,9 @@ QUIET_IDLE_SHARE = 0.9
 _QUIET_WINDOW_SECONDS = 0.2
 _COMPACTIONS_PATIENCE_SECONDS = 120
 
+# With this flag of the nodes, ranges that were cut by hand do not merge during a long run.
+KEEP_RANGES = "--merge-age-seconds=1000000"
+
 # These flags of `rasputin bench` define the loads that several sections use.
 LOADS = {
     "set": "--operations set --outstanding 256",

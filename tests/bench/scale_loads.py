@@ -12,7 +12,7 @@ from typing import Callable
 import clusters
 from clusters import Cluster, Failure, Json
 from results import RATE
-from runner import LOADS, Runner
+from runner import KEEP_RANGES, LOADS, Runner
 import scale_rows
 from slow_disk import SlowDisk
 import target_rows
@@ -43,7 +43,7 @@ def _beside_etcd(runner: Runner, stack: contextlib.ExitStack, wanted: set[str], 
     sides = []
     for side, ranges in data_sets.items():
         if any(name.startswith(f"{side}/") for name in wanted):
-            cluster = runner.etcd() if side.startswith("etcd") else runner.rasputin()
+            cluster = runner.etcd() if side.startswith("etcd") else runner.rasputin(KEEP_RANGES)
             sides += runner.start_filled(stack, side, cluster,
                                          f"--pipeline --keys {keys} --ranges {ranges}")
     for side, cluster in sides:

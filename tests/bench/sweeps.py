@@ -4,7 +4,7 @@ import contextlib
 import statistics
 
 from results import RATE, SERVERS_US, Results, cell, ratio, table
-from runner import LOADS, Runner
+from runner import KEEP_RANGES, LOADS, Runner
 
 _OPERATIONS = ("get", "set")
 _YCSB = {f"{letter.upper()}, {calls}": f"--operations ycsb-{letter} {flags}" for letter in "abcdef"
@@ -30,7 +30,7 @@ def values(runner: Runner) -> None:
 
 def ranges(runner: Runner) -> None:
     for count in (1, 10, 100, 1000, 10000):
-        with runner.attempt(f"set-up of {count} ranges"), runner.rasputin() as cluster:
+        with runner.attempt(f"set-up of {count} ranges"), runner.rasputin(KEEP_RANGES) as cluster:
             runner.fill(cluster, f"--pipeline --ranges {count}")
             for _ in runner.rounds():
                 for operation in _OPERATIONS:
