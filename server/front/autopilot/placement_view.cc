@@ -34,8 +34,8 @@ constexpr Duration kPreviousLoadDuration = std::chrono::seconds(10);
 // idle, and attract other ranges.
 constexpr Duration kSplitLoadDuration = std::chrono::seconds(5);
 constexpr Duration kLastingLoadTime = std::chrono::seconds(30);
-// A guess of the lasting load is dropped if the first measurement differs by this factor.
-constexpr double kGuessErrorMax = 1.5;
+// By then the parts of a split have been reported without that estimate.
+constexpr Duration kUnmeasuredFor = kSplitLoadDuration + std::chrono::seconds(2);
 // This outlasts the election of a leader, which then reports the copy. A copy that keeps
 // beginning anew makes no progress.
 constexpr Duration kCopyAdvancesFor = std::chrono::seconds(30);
@@ -64,6 +64,11 @@ bool ServesClients(const type::v1::StoreLoad& load) {
   });
 }
 
+bool LiesInACut(const auto& cuts, const RangeDescriptor& range) {
+  return std::ranges::any_of(cuts,
+                             [&](const auto& cut) { return range::Overlaps(cut.whole, range); });
+}
+
 }  // namespace
 
 void PlacementView::PutRange(const ClockReading& now, const RangeDescriptor& range) {
@@ -85,12 +90,10 @@ void PlacementView::NoteSplit(const ClockReading& now, const RangeDescriptor& wh
                               const RangeDescriptor& left) {
   const PlacementRange before = RangeOf(now, whole);
   // Its parts may differ much in load and size, and a wrong copy would take minutes.
-  const bool is_large = before.size_bytes > range::kSmallRangeBytes;
-  if (is_large && before.requests_per_second > 0) {
-    cuts_.push_back({whole, now.boot + kSplitLoadDuration});
+  if (before.size_bytes > range::kSmallRangeBytes && before.requests_per_second > 0) {
+    cuts_.push_back({whole, now.boot + kUnmeasuredFor});
   }
   if (const auto it = lasting_loads_.find(whole.start_key()); it != lasting_loads_.end()) {
-    it->second.is_guess = is_large;
     it->second.load.requests_per_second /= 2;
     it->second.load.cpu_cores /= 2;
     lasting_loads_[left.end_key()] = it->second;
@@ -108,12 +111,11 @@ void PlacementView::FollowLoad(const ClockReading& now, uint64_t range) {
   const PlacementRange present = RangeOf(now, known->second);
   const auto [entry, is_new] = lasting_loads_.try_emplace(key, MeanLoad{{}, now.boot});
   const std::chrono::duration<double> passed = now.boot - std::exchange(entry->second.at, now.boot);
+  // The mean of a large range's part begins with the first report after its guesses.
+  const bool is_guess = LiesInACut(cuts_, known->second);
+  const bool begins = std::exchange(entry->second.is_guess, is_guess) || is_guess || is_new;
+  const double weight = begins ? 1 : std::min(1.0, passed / kLastingLoadTime);
   range::LastingLoad& mean = entry->second.load;
-  const auto [low, high] = std::minmax(mean.requests_per_second, present.requests_per_second);
-  const bool was_wrong = !split_loads_.contains(key) &&
-                         std::exchange(entry->second.is_guess, false) &&
-                         high > kGuessErrorMax * low;
-  const double weight = is_new || was_wrong ? 1 : std::min(1.0, passed / kLastingLoadTime);
   mean.requests_per_second += weight * (present.requests_per_second - mean.requests_per_second);
   mean.cpu_cores += weight * (present.cpu_cores - mean.cpu_cores);
   if (mean.requests_per_second < 1) lasting_loads_.erase(entry);
@@ -482,7 +484,7 @@ PlacementSnapshot PlacementView::Snapshot(const ClockReading& now) const {
     for (auto [it, end] = refusals.equal_range(id); it != end; ++it) {
       range.refused_by.emplace_back(it->second);
     }
-    for (const Cut& cut : cuts_) range.is_unmeasured |= range::Overlaps(cut.whole, descriptor);
+    range.is_unmeasured = LiesInACut(cuts_, descriptor);
   }
   snapshot.pairs = ColocationPairs(now);
   return snapshot;

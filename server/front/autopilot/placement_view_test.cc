@@ -78,8 +78,9 @@ TEST(PlacementView, ThePartsOfALargeRangeCountAsMeasuredAndNotAsHalves) {
   view.OnLoad(now, load);
   EXPECT_TRUE(view.Snapshot(now).ranges[1].is_unmeasured);
   now.boot += std::chrono::seconds(5);
-  view.OnChanges(now, {});
   view.OnLoad(now, load);
+  now.boot += std::chrono::seconds(2);
+  view.OnChanges(now, {});
   const range::PlacementRange cold = view.Snapshot(now).ranges[0];
   EXPECT_FALSE(cold.is_unmeasured);
   EXPECT_EQ(cold.lasting.value().requests_per_second, 10);
