@@ -9,6 +9,7 @@ const { CredentialFiles } = require('./credentials');
 const { closed, invalid } = require('./errors');
 const { Failure } = require('./failure');
 const { Gate } = require('./gate');
+const { GetGroups } = require('./get-groups');
 const { Journal } = require('./journal');
 const { Leaders } = require('./leaders');
 const { WATCHED_BYTES_MAX } = require('./link');
@@ -17,6 +18,7 @@ const { kv } = require('./operations');
 const { Repeats } = require('./repeats');
 const { RequestIds } = require('./request-ids');
 const { Scope } = require('./scope');
+const { SpareBuffers } = require('./spare-buffers');
 const { TurnLines } = require('./turn-lines');
 
 /** @import * as api from '../types' */
@@ -83,6 +85,8 @@ class Caller {
   ids = new RequestIds();
   turnLines = new TurnLines();
   #gate = new Gate();
+  #getGroups;
+  #getsUnderWay = 0;
   #lookout;
   #unhurried;
   partitions = new PartitionCounts(this);
@@ -120,6 +124,10 @@ class Caller {
     this.journal = new Journal(addresses.map(({ text }) => text).join(', '), options.logger);
     this.cluster = new Cluster(addresses, files, this.scope, this.journal, interceptors);
     this.#lookout = new Lookout(this.cluster, this.scope, this.attemptMs);
+    // An interceptor may depend on the context of the get's caller, as one for tracing does.
+    this.#getGroups = interceptors.length === 0 ? new GetGroups() : undefined;
+    // It may also keep the bytes of a request.
+    this.spareBuffers = interceptors.length === 0 ? new SpareBuffers() : undefined;
     const { routing } = options;
     this.leaders =
       routing === false
@@ -176,19 +184,37 @@ class Caller {
    * @param {Message} request
    * @param {Plan} plan
    * @param {Message} [target] This get or write says whose leader is asked first [L-17].
+   * @param {GetGroups} [groups] take the first attempt of a get.
    */
-  call(method, request, plan, target = ROUTED.has(method) ? request : undefined) {
+  call(method, request, plan, target = ROUTED.has(method) ? request : undefined, groups) {
     const bytes = encode(method, request);
     const watched = !plan.lasting && bytes.length <= WATCHED_BYTES_MAX;
     return this.run(
       plan,
       (route, ms, scope, repeats) => {
-        const call = route.link.unary(method, bytes, route.credentials, ms, scope);
+        const call =
+          groups && !repeats.last
+            ? groups.attempt(route, bytes, ms, scope)
+            : route.link.unary(method, bytes, route.credentials, ms, scope);
         if (watched && !repeats.last) this.#lookout.watch(route, call);
         return call;
       },
       plan.lasting ? undefined : target,
     );
+  }
+
+  /**
+   * Reads a key. Its first attempt may share a call with those of other gets [L-42].
+   * @param {Message} request
+   * @param {Plan} plan
+   */
+  async get(request, plan) {
+    const groups = this.#getsUnderWay++ > 0 && !request.atLeastVersion && this.#getGroups;
+    try {
+      return await this.call(kv.Get, request, plan, request, groups || undefined);
+    } finally {
+      this.#getsUnderWay--;
+    }
   }
 
   /**

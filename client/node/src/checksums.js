@@ -8,9 +8,31 @@ const castagnoli = require('crc-32/crc32c');
 const CASTAGNOLI = 0x82f63b78;
 const X_TO_THE_8 = 0x00800000;
 
+// A program with only shorter data never loads the addon.
+const ADDON_BYTES_MIN = 16 << 10;
+
+/** @param {Uint8Array} data */
+function byTables(data, earlier = 0) {
+  return castagnoli.buf(data, earlier) >>> 0;
+}
+
+/** @type {typeof byTables | undefined} */
+let fastest;
+
+/** The optional addon uses the processor's instruction, and takes an eighth of the time. */
+function loadFastest() {
+  try {
+    return require('@node-rs/crc32').crc32c;
+  } catch {
+    return byTables;
+  }
+}
+
 /** @param {Uint8Array} data */
 function crc32c(data, earlier = 0) {
-  return castagnoli.buf(data, earlier) >>> 0;
+  if (data.length < ADDON_BYTES_MIN) return byTables(data, earlier);
+  fastest ??= loadFastest();
+  return fastest(data, earlier);
 }
 
 /**

@@ -49,7 +49,7 @@ class Client {
   /** @type {api.Client['get']} */
   async get(key, options = {}) {
     const request = getRequest(key, options);
-    const response = await this.#caller.call(kv.Get, request, this.#caller.plan(options));
+    const response = await this.#caller.get(request, this.#caller.plan(options));
     return GET.resultOf(response, request.key);
   }
 

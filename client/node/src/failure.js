@@ -166,6 +166,13 @@ class Failure {
     });
   }
 
+  /** The link has ended before the attempt was sent, and whoever ended it has judged the node. */
+  static ofLostLink() {
+    const failure = new Failure('the connection has ended', { code: 'UNAVAILABLE' });
+    failure.verdict = VERDICTS.again;
+    return failure;
+  }
+
   static ofSilence() {
     return new Failure('the node has not answered in time', { code: 'DEADLINE_EXCEEDED' });
   }

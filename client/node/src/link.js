@@ -92,7 +92,7 @@ class Link {
   quietSince = 0;
   /** This many streams and large requests are under way. They explain any silence. */
   transfers = 0;
-  /** @type {Set<grpc.ClientUnaryCall | undefined>} */
+  /** @type {Set<{cancel: () => void} | undefined>} */
   #singleCalls = new Set();
   #open = 0;
   #retired = false;
@@ -202,6 +202,27 @@ class Link {
   }
 
   /**
+   * Sends one small message whose answers come at once, like that of a single call [L-35].
+   * @param {Method} method
+   * @param {Buffer} request
+   * @param {Credentials} credentials
+   * @param {number} ms
+   */
+  shortStream(method, request, credentials, ms) {
+    const call = this.#beginStream(method, request, credentials, ms);
+    this.#open++;
+    this.#singleCalls.add(call);
+    call.on('data', () => {
+      this.answered = true;
+      this.quietSince = performance.now();
+    });
+    return call.on('error', ignore).once('status', () => {
+      this.#singleCalls.delete(call);
+      this.#callEnded();
+    });
+  }
+
+  /**
    * Sends one message, and returns the stream of answers.
    * @param {Method} method
    * @param {Buffer} request
@@ -209,7 +230,20 @@ class Link {
    * @param {number} ms is `Infinity` for a stream without a deadline.
    */
   serverStream(method, request, credentials, ms) {
-    const call = withoutStack(() =>
+    const call = this.#beginStream(method, request, credentials, ms);
+    // Whoever waits for an answer has a timer. A stream that nobody reads must let the program end.
+    if (ms === Infinity) call.once('metadata', () => releaseProcess(call));
+    return this.#track(call);
+  }
+
+  /**
+   * @param {Method} method
+   * @param {Buffer} request
+   * @param {Credentials} credentials
+   * @param {number} ms
+   */
+  #beginStream(method, request, credentials, ms) {
+    return withoutStack(() =>
       this.#client.makeServerStreamRequest(
         method.path,
         alreadyEncoded,
@@ -219,9 +253,6 @@ class Link {
         deadlineIn(ms),
       ),
     );
-    // Whoever waits for an answer has a timer. A stream that nobody reads must let the program end.
-    if (ms === Infinity) call.once('metadata', () => releaseProcess(call));
-    return this.#track(call);
   }
 
   /**

@@ -8,7 +8,7 @@ const { service, toNumber } = require('./wire');
 
 /** @import { ByteSource } from './byte-source' */
 /** @import { Caller, Plan } from './caller' */
-/** @import { Message } from './wire' */
+/** @import { Message, Method } from './wire' */
 
 const objects = service('object', 'ObjectService');
 
@@ -26,6 +26,15 @@ const PUBLISH_MS_PER_GIB = 500;
  */
 function patient(plan) {
   return { ...plan, attemptMs: Math.max(plan.attemptMs, plan.timeoutMs / 2) };
+}
+
+/**
+ * @param {Caller} caller
+ * @param {Method} method has a request with data.
+ * @param {(method: Method) => Promise<Message>} call
+ */
+function carry({ spareBuffers }, method, call) {
+  return spareBuffers ? spareBuffers.lend(method, call) : call(method);
 }
 
 /**
@@ -61,9 +70,8 @@ async function sendPieces(caller, upload, pieceBytes, source, plan) {
     const piece = { ...upload, data, offset: total.size, crc32c: crc32c(data) };
     total.crc32c = joinCrc32c(total.crc32c, piece.crc32c, data.length);
     total.size += data.length;
-    underWay.push(
-      caller.call(objects.PutPiece, piece, patient(plan)).catch((error) => scope.end(error)),
-    );
+    const sent = carry(caller, objects.PutPiece, (put) => caller.call(put, piece, patient(plan)));
+    underWay.push(sent.catch((error) => scope.end(error)));
     if (underWay.length === PIECES_UNDER_WAY) await underWay.shift();
     scope.check();
   }
@@ -132,7 +140,7 @@ async function putObject(caller, object, source, plan, allowEmpty) {
   // A stream of one message is the same on the wire as a single call.
   const request = { ...object, data, size: data.length, crc32c: crc32c(data) };
   await source.checkUnchanged(request.crc32c);
-  return caller.write(objects.Put, request, patient(plan));
+  return carry(caller, objects.Put, (put) => caller.write(put, request, patient(plan)));
 }
 
 module.exports = { objects, patient, putObject };

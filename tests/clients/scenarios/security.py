@@ -54,6 +54,24 @@ def a_token_serves_calls_and_streams(s):
 
 
 @scenario
+def concurrent_gets_have_their_own_results_and_permissions(s):
+    """Some libraries let them share a call [L-42]."""
+    result_of(connect(s, certs_dir=s.servers.certs / "web"))
+    key, large = b"web/" + s.key, bytes(1 << 20)
+    old = s.call("get", key=key).version
+    s.call("set", key=key, value=large)
+    gets = [dict(key=key), dict(key=s.key), dict(key=key + b"none"),
+            dict(key=key, collection="other")]
+    answers = s.call("parallel", commands=[dict(op="get", **get) for get in gets * 3])
+    for first in range(0, len(answers), len(gets)):
+        found, denied, absent, elsewhere = answers[first:first + len(gets)]
+        assert result_of(found).value == large and result_of(found).version > old
+        same(result_of(absent), None)
+        s.check_refused("PERMISSION_DENIED", denied)
+        s.check_refused("PERMISSION_DENIED", elsewhere)
+
+
+@scenario
 def a_renewed_token_is_used_without_a_restart(s):
     old = new_token(s)
     result_of(connect(s, **with_token(s, old)))

@@ -347,6 +347,19 @@ class Caller:
             self.nearest.seek()
         return method.response.FromString(await self.run(attempts, attempt, scope, attempt_timeout))
 
+    def get(self, request: Message, timeout: Duration | None) -> Awaitable[Message]:
+        """Reads a key. Its first attempt may share a call with those of other gets [L-42]."""
+        encoded, attempts = encode(request), self.attempts(timeout)
+        attempts.watched, attempts.target = True, request
+        if request.staleness_max_ms:
+            self.nearest.seek()
+
+        def attempt(link: Link, seconds: float) -> Awaitable[Message]:
+            alone = attempts.last is not None or request.at_least_version != 0
+            return link.connection.get(encoded, seconds, alone=alone)
+
+        return self.run(attempts, attempt)
+
     async def write(
         self,
         method: Method,

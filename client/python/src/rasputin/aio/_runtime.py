@@ -27,6 +27,8 @@ from rasputin import _channels, _exit, _failure, _forks
 from rasputin._credentials import Credentials
 from rasputin._endpoints import Address
 from rasputin._failure import Failure, Interrupted
+from rasputin._get_groups import GetGroups
+from rasputin._protocol import Message
 from rasputin.errors import DeadlineExceededError, FailedPreconditionError
 
 T = TypeVar("T")
@@ -394,6 +396,7 @@ class Connection:
         self._metadata = _channels.metadata(credentials, cluster)
         self._methods: dict[str, Any] = {}
         self._calls: set[Any] = set()
+        self._gets = GetGroups(self, self._loop)
         _forks.asyncio_was_used = True
 
     def streams(self) -> int:
@@ -439,6 +442,12 @@ class Connection:
             _keep_cancellation(cancellations)
         return response
 
+    def get(self, request: bytes, timeout: float, *, alone: bool) -> Awaitable[Message]:
+        """Makes the attempt of a get. Unless it is `alone`, it may share a call [L-42]."""
+        self._check()
+        # An interceptor may depend on the context of the get's task, as one for tracing does.
+        return self._gets.attempt(request, timeout, alone or self._intercepted)
+
     def open(self, path: str, request: bytes, timeout: float | None) -> Stream:
         """Begins a call with one request."""
         self._check()
@@ -468,3 +477,5 @@ class Connection:
             for call in list(self._calls):
                 call.cancel()
         await self._channel.close()
+        if self._gets.readers and asyncio.get_running_loop() is self._loop:
+            await asyncio.wait(self._gets.readers)

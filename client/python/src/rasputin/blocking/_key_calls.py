@@ -54,7 +54,7 @@ class KeyCalls:
         key = arguments.key(key)
         request = protocol.GET.request(collection=collection, key=key)
         messages.set_read_options(request, at, staleness, read_index, at_least_version)
-        return messages.entry(key, self._caller.call(protocol.GET, request, timeout))
+        return messages.entry(key, self._caller.get(request, timeout))
 
     def set(
         self,

@@ -17,6 +17,7 @@ from rasputin._credentials import Credentials
 from rasputin._endpoints import Address
 from rasputin._failure import Failure, Interrupted
 from rasputin._intercepted_call import InterceptedCall
+from rasputin._protocol import GET, Message
 
 T = TypeVar("T")
 Future = concurrent.futures.Future
@@ -389,6 +390,10 @@ class Connection:
         finally:
             self._callers.pop()
         return response
+
+    def get(self, request: bytes, timeout: float, *, alone: bool) -> Message:
+        """Makes the attempt of a get. Threads share no call, so each get is `alone`."""
+        return GET.response.FromString(self.call(GET.path, request, timeout))
 
     def open(self, path: str, request: bytes, timeout: float | None) -> Stream:
         """Begins a call with one request."""
