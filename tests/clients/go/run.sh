@@ -111,9 +111,17 @@ case "${1:-}" in
     go vet "./$1"
     go build -o "$cache/bin/$1" "./$1"
     ;;
+  speed)
+    [[ "$2" == prepare ]] || exec "$cache/bin/speed" "${@:2}"
+    # The other libraries are compared with this program, so it is optimised.
+    RASPUTIN_CLIENT_LONG=true use_go
+    cd "$here"
+    go build -o "$cache/bin/speed" ./speed
+    ;;
   writer) use_go; cd "$here"; go vet ./writer; go build -o "$2" ./writer ;;
   *)
-    echo "usage: run.sh prepare|driver|lint|unit|install|sample|bench|crowd|failover|writer ..." >&2
+    echo "usage: run.sh prepare|driver|lint|unit|install|sample|bench|crowd|failover|speed|writer" \
+      "..." >&2
     exit 2
     ;;
 esac

@@ -36,7 +36,7 @@ prepare() {
   mkdir "$project/library"
   tar -C "$library" --exclude=./node_modules -c . | tar -C "$project/library" -x
   ln -s ../library "$project/node_modules/rasputin-client"
-  cp -r "$here"/{driver,bench.js,crowd.js} "$project"
+  cp -r "$here"/{driver,bench.js,crowd.js,speed.js} "$project"
 }
 
 lint() {
@@ -49,7 +49,7 @@ lint() {
   node --no-opt --{min,max}-semi-space-size=64 --single-threaded-gc "$(command -v tsc)" \
     --skipDefaultLibCheck
   node --no-opt tools/signatures.js --check
-  cp -r ../{driver,bench.js,crowd.js} test
+  cp -r ../{driver,bench.js,crowd.js,speed.js} test
   biome ci --error-on-warnings
 }
 
@@ -99,6 +99,11 @@ case "${1:-}" in
     [[ "$2" == prepare ]] || exec node "$cache/newest/crowd.js" "${@:2}"
     prepare newest
     ;;
+  speed)
+    [[ "$2" == prepare ]] ||
+      NODE_PATH="$cache/newest/node_modules" exec node "$cache/newest/speed.js" "${@:2}"
+    prepare newest
+    ;;
   bench)
     if [[ "$2" == prepare ]]; then
       prepare newest
@@ -110,7 +115,7 @@ case "${1:-}" in
     fi
     ;;
   *)
-    echo "usage: run.sh prepare|driver|lint|unit|install|sample|bench|crowd|tools ..." >&2
+    echo "usage: run.sh prepare|driver|lint|unit|install|sample|bench|crowd|speed|tools ..." >&2
     exit 2
     ;;
 esac

@@ -113,6 +113,10 @@ case "${1:-}" in
     [[ "$2" == prepare ]] || run_in bench "$here/$1.py" "${@:2}"
     environment bench newest.txt etcd.txt
     ;;
+  speed)
+    [[ "$2" == prepare ]] || run_in newest "$here/speed.py" "${@:2}"
+    newest
+    ;;
   variants)
     newest
     run_in newest "$here/variants.py"
@@ -122,7 +126,7 @@ case "${1:-}" in
     echo "$cache/newest/bin"
     ;;
   *)
-    echo "usage: run.sh prepare|driver|lint|unit|install|sample|bench|variants|tools ..." >&2
+    echo "usage: run.sh prepare|driver|lint|unit|install|sample|bench|speed|variants|tools ..." >&2
     exit 2
     ;;
 esac
