@@ -48,17 +48,16 @@ class _Scaled(clusters.Rasputin):
     """Has three nodes with scaled thresholds, and ports for a fourth."""
 
     def __init__(self, runner: Runner, programs: pathlib.Path, grows: bool = True) -> None:
-        self._scale: int = runner.options.scale
+        scale: int = runner.options.scale
         super().__init__(programs, runner.folder, nodes=4, client=runner.client, flags=[
-            f"--split-size-bytes={(256 << 20) // self._scale}", "--merge-age-seconds=3"])
-        if grows:
-            self._limit_growth(runner.options.max_gib)
+            f"--split-size-bytes={(256 << 20) // scale}", "--merge-age-seconds=3"])
+        most = int(runner.options.max_gib * 2**30) // scale
+        self._growing_flags = [*self.flags, f"--split-size-max-bytes={most}"]
+        # The ranges of the older programs are cut while they are empty, and must not merge.
+        self.flags = self._growing_flags if grows else [*self.flags, "--autopilot-merges-max=0"]
         self._servers.seeds = range(3)
         self._use_nodes(3)
         runner.adopt(self)
-
-    def _limit_growth(self, gib: float) -> None:
-        self.flags = [*self.flags, f"--split-size-max-bytes={int(gib * 2**30) // self._scale}"]
 
     def _use_nodes(self, count: int) -> None:
         self.nodes = range(count)
@@ -71,9 +70,9 @@ class _Scaled(clusters.Rasputin):
         self.start(3)
         self.await_readiness()
 
-    def upgrade(self, programs: pathlib.Path, max_gib: float) -> None:
+    def upgrade(self, programs: pathlib.Path) -> None:
         self._server = clusters.find_program(programs, "rasputind")
-        self._limit_growth(max_gib)
+        self.flags = self._growing_flags
         for node in self.nodes:
             self.stop(node)
             self.start(node)
@@ -148,7 +147,7 @@ def _measure_sets(runner: Runner, sides: list[tuple[str, Cluster]]) -> None:
 
 
 def _upgrade(runner: Runner, cluster: _Scaled) -> None:
-    cluster.upgrade(runner.options.programs, runner.options.max_gib)
+    cluster.upgrade(runner.options.programs)
     _watch(runner, "upgrade", cluster, lambda: cluster.cli("cluster", "upgrade", "--finish"),
            lambda: runner.loop(cluster, "--operations set --rate 2000 --value-size 16 --warmup 0 "
                                "--seconds 2"))
