@@ -120,13 +120,22 @@ def _watch(runner: Runner, name: str, cluster: _Scaled, cause: Callable[[], obje
             "seconds": changed - began})
 
 
+def _write(runner: Runner, cluster: Cluster, flags: str) -> None:
+    """Only gives load, so a starved machine on which no set succeeds fails nothing."""
+    result = cluster.bench(*f"{flags} --collection default --skip-load --keys {_KEYS} "
+                           "--value-size 16 --warmup 0 --seconds 3".split())["results"][0]
+    if result["errors"] or not result["operations"]:
+        runner.say(f"{result['operations']} sets succeeded, and {result['errors']} failed: "
+                   f"{result['first_error']}")
+
+
 def _make_noise(runner: Runner, cluster: _Scaled) -> None:
     for hogs in (0, 2, 0, 1, 4, 0, 2, 0):
         with contextlib.ExitStack() as stack:
             for _ in range(hogs * machine.CORES):
                 hog = spawn(["sha256sum", "/dev/zero"], stdout=subprocess.DEVNULL)
                 stack.callback(stack.enter_context(hog).kill)
-            runner.loop(cluster, f"{_CROWD} --value-size 16 --warmup 0 --seconds 3")
+            _write(runner, cluster, _CROWD)
 
 
 def _create_collections(cluster: _Scaled, count: int) -> None:
@@ -149,8 +158,7 @@ def _measure_sets(runner: Runner, sides: list[tuple[str, Cluster]]) -> None:
 def _upgrade(runner: Runner, cluster: _Scaled) -> None:
     cluster.upgrade(runner.options.programs)
     _watch(runner, "upgrade", cluster, lambda: cluster.cli("cluster", "upgrade", "--finish"),
-           lambda: runner.loop(cluster, "--operations set --rate 2000 --value-size 16 --warmup 0 "
-                               "--seconds 2"))
+           lambda: _write(runner, cluster, "--operations set --rate 2000"))
 
 
 def _measure(runner: Runner) -> None:
