@@ -70,7 +70,11 @@ void IntegrityBook::Forget(RangeId range) {
 }
 
 void IntegrityBook::NoteSlice(RangeId range, const storage::v1::HashCommand& command) {
-  if (command.resumable()) resumable_[range] = command;
+  if (command.resumable()) {
+    resumable_[range] = command;
+  } else if (command.from() < SliceToResume(range, command.run_id()).from()) {
+    resumable_.erase(range);  // A leader has begun anew, and may find a difference before it.
+  }
 }
 
 const storage::v1::HashCommand& IntegrityBook::SliceToResume(RangeId range, uint64_t run_id) const {

@@ -167,8 +167,9 @@ absl::Status ReplicaApplier::ApplyEntry(const consensus::Entry& entry, kv::Index
   state_->last_applied.version_floor =
       std::max(state_->last_applied.version_floor, command->version);
   state_->highest_version = std::max(state_->highest_version, command->version);
-  state_->data.SetFloor(state_->last_applied.version_floor);
+  // [T-119] A snapshot's version may lie below its close, and its subscriber should need no search.
   if (command->operation == kv::Operation::kClose) TellChangeServer();
+  state_->data.SetFloor(state_->last_applied.version_floor);
   locks_->OnApplied(command->operation);
   results->outcome_bytes += outcome.response.size();
   proposals_->AnswerUpTo(entry, &*command, mismatch ? nullptr : &outcome, &results->answers);

@@ -183,8 +183,8 @@ std::string VerifiedText(const VerifiedRange& verified) {
       absl::StrAppend(&text, "  Store ", one.store_id(),
                       " did not answer. Compare again when it is back.\n");
     } else if (is_disputed) {
-      absl::StrAppend(&text, "  Store ", one.store_id(), " has ", Counted(one.rows(), "row"),
-                      " with the hash ", HashText(one), ".\n");
+      absl::StrAppend(&text, "  Store ", one.store_id(), " has ",
+                      Counted(one.rows(), "compared row"), " with the hash ", HashText(one), ".\n");
     }
   }
   if (!is_disputed) return text;
