@@ -12,6 +12,7 @@
 #include "absl/status/status.h"
 #include "absl/strings/cord.h"
 #include "absl/strings/string_view.h"
+#include "api/timeseries/series.h"
 #include "kv/format/item_key.h"
 #include "kv/format/key.h"
 #include "kv/timeseries/series_rows.h"
@@ -21,27 +22,31 @@ namespace rasputin::kv {
 namespace {
 
 using storage::v1::ClaimLabelsCommand;
+using storage::v1::LabelClaim;
 using storage::v1::LabelLease;
 
 // These rows lie behind the lanes of the journal.
 constexpr absl::string_view kLabelLeasesStart = "\xfe\x7f";
 constexpr absl::string_view kLabelLeasesEnd = "\xfe\x80";
-constexpr int kLabelTermsMax = 8;
 constexpr uint64_t kLabelLeaseKeptMs = uint64_t{24} * 3600 * 1000;
 constexpr size_t kClaimedBytesMax = 1 << 20;
 
+size_t CountLabelsOf(absl::string_view series) {
+  size_t count = 0;
+  api::TakeEscaped(&series);
+  api::ForEachLabel(series, [&count](absl::string_view, absl::string_view) { ++count; });
+  return count;
+}
+
 // Returns whether the lease has changed.
-bool GrantLabels(const ClaimLabelsCommand::Claim& claim, const LabelLease::Term& labels,
-                 LabelLease* lease) {
-  if (lease->terms().empty()) {
-    *lease->add_terms() = labels;
-  } else if (lease->terms().rbegin()->labels_hash() != labels.labels_hash()) {
-    if (claim.last_ns() <= lease->until_ns()) return false;
-    LabelLease::Term& term = *lease->add_terms() = labels;
-    term.set_from_ns(claim.first_ns() > lease->until_ns() ? claim.first_ns() : claim.last_ns());
-    if (lease->terms_size() > kLabelTermsMax) lease->mutable_terms()->DeleteSubrange(0, 1);
+bool GrantLabels(const LabelClaim& claim, LabelLease* lease) {
+  const bool is_new = lease->terms().empty();
+  if (!is_new && claim.time_ns() <= lease->until_ns()) return false;
+  if (is_new || CountLabelsOf(claim.series()) > CountLabelsOf(lease->terms().rbegin()->series())) {
+    LabelLease::Term* const term = lease->add_terms();
+    term->set_series(claim.series());
+    if (!is_new || claim.may_have_past()) term->set_from_ns(claim.time_ns());
   }
-  if (claim.until_ns() <= lease->until_ns()) return false;
   lease->set_until_ns(claim.until_ns());
   return true;
 }
@@ -78,9 +83,8 @@ absl::Status DropIdleLeases(const RangeScope& scope, absl::string_view key, size
 }
 
 bool IsSound(const ClaimLabelsCommand& command) {
-  return std::ranges::all_of(command.claims(), [&](const ClaimLabelsCommand::Claim& claim) {
-    return claim.labels() < static_cast<uint32_t>(command.labels_size()) &&
-           claim.first_ns() <= claim.last_ns() && claim.last_ns() <= claim.until_ns();
+  return std::ranges::all_of(command.claims(), [](const LabelClaim& claim) {
+    return claim.time_ns() <= claim.until_ns();
   });
 }
 
@@ -104,7 +108,7 @@ absl::StatusOr<Outcome> ApplyClaimLabels(const RangeScope& scope, const Command&
   storage::v1::ClaimLabelsResult result;
   std::vector<std::string> created;
   size_t bytes = 0;
-  for (const ClaimLabelsCommand::Claim& claim : asked.claims()) {
+  for (const LabelClaim& claim : asked.claims()) {
     std::string key = LabelLeaseKey(claim.lease());
     if (key < scope.start || (!scope.end.empty() && key >= scope.end) || bytes > kClaimedBytesMax)
       break;
@@ -112,13 +116,10 @@ absl::StatusOr<Outcome> ApplyClaimLabels(const RangeScope& scope, const Command&
     if (absl::Status status = LoadLabelLease(scope, key, *batch, &lease); !status.ok())
       return status;
     const bool is_new = lease.terms().empty();
-    const LabelLease::Term& labels = asked.labels(static_cast<int>(claim.labels()));
-    if (GrantLabels(claim, labels, &lease))
+    if (GrantLabels(claim, &lease))
       PutHiddenRow(scope, key, command.version, lease.SerializeAsString(), batch);
     if (is_new) created.push_back(std::move(key));
-    for (LabelLease::Term& term : *lease.mutable_terms()) {
-      if (term.labels_hash() == labels.labels_hash()) term.clear_labels();
-    }
+    if (lease.terms_size() == 1 && lease.terms(0).series() == claim.series()) lease.clear_terms();
     bytes += lease.ByteSizeLong();
   }
   // For each new row two others are looked at, so at most about half of all rows are idle.

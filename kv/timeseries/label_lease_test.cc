@@ -1,4 +1,4 @@
-// Which labels a lease gives to which times, and when its row goes [C-66].
+// Which series a lease gives to which times, and when its row goes [C-66].
 
 #include "kv/timeseries/label_lease.h"
 
@@ -10,6 +10,7 @@
 #include "absl/strings/str_cat.h"
 #include "gtest/gtest.h"
 #include "kv/engine/testing/memory_engine.h"
+#include "kv/format/item_key.h"
 #include "kv/format/key.h"
 #include "kv/timeseries/timeseries_type.h"
 #include "rasputin/storage/v1/journal.pb.h"
@@ -20,18 +21,20 @@ namespace {
 
 class LabelLeaseTest : public testing::Test {
  protected:
-  // Each claim asks for 10 more than its last time.
-  storage::v1::ClaimLabelsResult ClaimAll(const std::vector<uint64_t>& leases, char labels,
-                                          uint64_t first, uint64_t last) {
+  // Each letter is a label, and each claim asks for 10 more than its time.
+  storage::v1::ClaimLabelsResult ClaimAll(const std::vector<uint64_t>& leases,
+                                          const std::string& labels, uint64_t time,
+                                          bool may_have_past = false) {
+    std::string series = ItemKey("");
+    for (const char label : labels) series += ItemKey({&label, 1}) + ItemKey("");
     storage::v1::ClaimLabelsCommand body;
-    body.add_labels()->set_labels_hash(labels);
-    body.mutable_labels(0)->add_labels(std::string(1, labels));
     for (const uint64_t lease : leases) {
-      storage::v1::ClaimLabelsCommand::Claim& claim = *body.add_claims();
+      storage::v1::LabelClaim& claim = *body.add_claims();
       claim.set_lease(lease);
-      claim.set_first_ns(first);
-      claim.set_last_ns(last);
-      claim.set_until_ns(last + 10);
+      claim.set_series(series + ItemKey(""));
+      claim.set_time_ns(time);
+      claim.set_until_ns(time + 10);
+      claim.set_may_have_past(may_have_past);
     }
     Command command;
     command.version = now_ms_ << 16;
@@ -43,12 +46,13 @@ class LabelLeaseTest : public testing::Test {
     return result;
   }
 
-  // Returns the terms and the end. A dot stands for labels that the answer leaves out.
-  std::string Claim(char labels, uint64_t first, uint64_t last) {
-    const storage::v1::LabelLease lease = ClaimAll({1}, labels, first, last).leases(0);
+  // Returns the terms of the answer, and its end.
+  std::string Claim(const std::string& labels, uint64_t time, bool may_have_past = false) {
+    const storage::v1::LabelLease lease = ClaimAll({1}, labels, time, may_have_past).leases(0);
     std::string shown;
     for (const storage::v1::LabelLease::Term& term : lease.terms())
-      absl::StrAppend(&shown, term.labels().empty() ? "." : term.labels(0), term.from_ns(), " ");
+      absl::StrAppend(&shown, term.series(), term.from_ns(), " ");
+    std::erase_if(shown, [](char byte) { return byte < ' '; });
     return absl::StrCat(shown, lease.until_ns());
   }
 
@@ -62,27 +66,26 @@ class LabelLeaseTest : public testing::Test {
   uint64_t now_ms_ = 1;
 };
 
-TEST_F(LabelLeaseTest, OtherLabelsGetATermOnlyAfterItsEnd) {
-  EXPECT_EQ(Claim('a', 5, 5), ".0 15");
-  EXPECT_EQ(Claim('b', 15, 15), "a0 15");
-  EXPECT_EQ(Claim('a', 1, 1), ".0 15");
-  EXPECT_EQ(Claim('a', 40, 40), ".0 50");
-  EXPECT_EQ(Claim('b', 51, 55), "a0 .51 65");
-  EXPECT_EQ(Claim('b', 51, 55), "a0 .51 65");
-  EXPECT_EQ(Claim('a', 60, 70), ".0 b51 .70 80");
+TEST_F(LabelLeaseTest, OnlyFurtherLabelsGetATermAndOnlyAfterTheEnd) {
+  EXPECT_EQ(Claim("a", 5), "15");
+  EXPECT_EQ(Claim("ab", 15), "a0 15");
+  EXPECT_EQ(Claim("b", 40), "a0 50");
+  EXPECT_EQ(Claim("bc", 51), "a0 bc51 61");
+  EXPECT_EQ(Claim("bc", 51), "a0 bc51 61");
+  EXPECT_EQ(Claim("a", 70), "a0 bc51 80");
 }
 
-TEST_F(LabelLeaseTest, RemembersEightTerms) {
-  for (uint64_t time = 0; time < 180; time += 20) Claim(time % 40 == 0 ? 'a' : 'b', time, time);
-  EXPECT_EQ(Claim('a', 0, 0), "b20 .40 b60 .80 b100 .120 b140 .160 170");
+TEST_F(LabelLeaseTest, ANewLeaseLeavesThePastOfAnOldStreamAlone) {
+  Claim("a", 5, /*may_have_past=*/true);
+  EXPECT_EQ(Claim("b", 1), "a5 15");
 }
 
 TEST_F(LabelLeaseTest, NewLeasesDeleteThoseThatHaveRestedForADay) {
-  ClaimAll({2, 3}, 'a', 1, 1);
+  ClaimAll({2, 3}, "a", 1);
   now_ms_ += 24 * 3600 * 1000;
-  ClaimAll({3}, 'a', 2, 2);
+  ClaimAll({3}, "a", 2);
   ++now_ms_;
-  ClaimAll({1}, 'a', 1, 1);
+  ClaimAll({1}, "a", 1);
   EXPECT_FALSE(Has(2));
   EXPECT_TRUE(Has(3));
 }
@@ -90,7 +93,7 @@ TEST_F(LabelLeaseTest, NewLeasesDeleteThoseThatHaveRestedForADay) {
 TEST_F(LabelLeaseTest, ARangeThatEndsAmongLeasesHasOnlyItsOwnAndNoLanes) {
   const std::string end = LabelLeaseKey(3);
   scope_.end = end;
-  EXPECT_EQ(ClaimAll({1, 2, 3, 4}, 'a', 1, 1).leases_size(), 2);
+  EXPECT_EQ(ClaimAll({1, 2, 3, 4}, "a", 1).leases_size(), 2);
   EXPECT_FALSE(Has(3));
   const auto lanes = TimeseriesType().Read(scope_, Operation::kJournalRead, {}, engine_);
   ASSERT_TRUE(lanes.ok()) << lanes.status();

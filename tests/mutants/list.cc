@@ -350,7 +350,7 @@ constexpr MutantInfo kMutants[] = {
     {816, "a late total may exceed the next one", {kTypes, "falls", 300, false}},
     {817, "a stream begins anew after the upgrade", {kTypes, "sender-upgrades", 300, false}},
     {818, "an older command counts after a newer one", {kTypes, "sender-upgrades", 2000, false}},
-    {819, "a stream returns to an earlier chain", {kTypes, "short-label-leases", 500, false}},
+    {819, "a later term counts from zero", {kTypes, "short-label-leases", 500, false}},
     {839, "a claim ends a running lease", {kTypes, "long-label-leases", 500, false}},
     {332, "a deletion forgets a stream's mark", {kTypes, "senders", 300, false}},
     {333, "a repeated sample counts again", {kTypes, "handovers", 300, false}},

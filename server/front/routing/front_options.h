@@ -177,8 +177,8 @@ struct TimeseriesOptions {
   uint32_t journal_page_bytes = 256 << 10;
   // The node remembers series in this much memory. The samples of others bypass the journal.
   uint64_t known_series_bytes = 512 << 20;
-  // A stream's labels are leased for its age, but at most for this time, and at least for a tenth.
-  uint64_t label_lease_ms = 10 * 60 * 1000;
+  // A stream's labels are leased for its age, but at most for this time, and at least for 1/30.
+  uint64_t label_lease_ms = 30 * 60 * 1000;
 };
 
 // The space on the store's disk. 0 means unknown.

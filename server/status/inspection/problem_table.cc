@@ -403,13 +403,14 @@ constexpr ProblemKind kProblemTable[] = {
          "Do what each line of the report says. A line goes 10 minutes after its last refusal.")}},
     {"metrics-doubled",
      ProblemKind::kWarning,
-     "Running totals with one service, process id and start time come under [several "
+     "Metrics with one service, process id and start time come under [several "
      "resources](../reference/time-series.md#running-totals) at once, and each resource counts. "
      "Nodes compare only a sample of their senders.",
      {GeneralAdvice(
-         "Give each sender its own service.instance.id. If gateways add the attribute that "
-         "differs, you can also drop it there, or let the sender send deltas. If the senders "
-         "really are several, their sum is right. This report goes 10 minutes after the cause.")}},
+         "If gateways add the attribute that differs, drop it there. For running totals, it is "
+         "enough to give each sender its own service.instance.id, or to send deltas. If the "
+         "senders really are several, their sum is right. This report goes 10 minutes after the "
+         "cause.")}},
     {"async-writes-lost",
      ProblemKind::kWarning,
      "Writes that a store had [acknowledged alone](../guide/async.md#what-is-counted) are gone, or "

@@ -224,9 +224,9 @@ class CumulativeTest(collections.ClusterCase):
         self.assertIn(answer.code, ("OK", "INVALID_ARGUMENT"), answer.message)
         return answer.code != "OK"
 
-    def send_minutes(self, minutes, describe, node=lambda minute: 0):
+    def send_minutes(self, minutes, describe, node=lambda minute: 0, start=None):
         """Sends a service that counts one order a second, with the attributes of each minute."""
-        start = int(time.time()) - 2 * HOUR
+        start = start or int(time.time()) - 2 * HOUR
         for minute in range(1, minutes + 1):
             self.send(self.counter(start, [start + 60 * minute], describe(minute)),
                       node=node(minute))
@@ -273,7 +273,7 @@ class CumulativeTest(collections.ClusterCase):
                 for one in self.points("orders", group_by=[label])}
 
     def test_a_new_label_of_an_instance_loses_and_repeats_nothing(self):
-        for named, expected in (1, {"": 180, "p": 1020}), (6, {"": 780, "p": 420}):
+        for named, expected in (1, {"": 180, "p": 1020}), (7, {"": 900, "p": 300}):
             with self.subTest(named):
                 self.name = f"named-{named}"
                 self.create()
@@ -300,7 +300,7 @@ class CumulativeTest(collections.ClusterCase):
                 self.send(self.counter(start, [start + 60 * minute],
                                        {**INSTANCE, "host.name": host}))
             self.cluster.restart([0])
-        self.assertEqual(self.by_label("host.name"), {"a": 60 * 40, "b": 60 * 30})
+        self.assertEqual(self.by_label("host.name"), {"a": 60 * 70})
 
     def test_an_instance_that_restarts_elsewhere_has_its_new_labels_at_once(self):
         self.create()
@@ -318,16 +318,44 @@ class CumulativeTest(collections.ClusterCase):
                         for first in (1, 2, 3, 4, 7) if minute >= first))
         self.assertEqual(self.by_label("code"), dict.fromkeys("12347", 480))
 
+    def test_a_stream_that_pauses_while_its_sender_gets_a_label_counts_once(self):
+        self.create()
+        start = int(time.time()) - 2 * HOUR
+        for minute in range(1, 13):
+            described = {**INSTANCE, "k8s.pod.name": "p" * (minute > 1)}
+            self.send(*(self.counter(start, [start + 60 * minute], described, code=code)
+                        for code in ("a" if 2 <= minute <= 8 else "ab")))
+        self.assertEqual(self.by_label("code"), dict.fromkeys("ab", 720))
+
+    def test_a_point_of_the_future_takes_no_lease(self):
+        self.create()
+        start = int(time.time()) - 2 * HOUR
+        self.assertTrue(self.rejects(self.counter(start, [start + 9000 * HOUR], INSTANCE)))
+        self.send_minutes(4, lambda at: {**INSTANCE, "host.name": str(at % 2)}, start=start)
+        self.assertEqual(self.by_label("host.name"), {"1": 240})
+
+    def test_doctor_names_an_instance_whose_gauges_gateways_double(self):
+        self.cluster.restart(range(3))  # The sample of senders then has room.
+        self.create()
+        start = int(time.time()) - HOUR
+        for minute in range(1, 5):
+            part = self.counter(start, [start + 60 * minute],
+                                {**INSTANCE, "host.name": str(minute % 2)})
+            part["scope_metrics"][0]["metrics"][0]["sum"]["is_monotonic"] = False
+            self.send(part)
+        until(lambda: self.refusals(2, "metrics-doubled"), "the advice")
+
     def test_a_restored_stream_does_not_go_on_in_a_series_that_it_has_left(self):
         self.create()
         start = int(time.time()) - 2 * HOUR
-        for minute, host in (1, "a"), (10, "b"), (20, "b"), (21, "a"), (22, "a"):
+        sender = {**INSTANCE, "service.name": "shop"}
+        for minute, host in (1, ""), (10, "b"), (20, "b"), (21, ""), (22, ""):
             if minute == 21:
                 folder = pathlib.Path(self.cluster.folder, self.name)
                 self.cluster.rasputin("backup", folder, "--collection", self.name)
                 self.name += "-copy"
                 self.cluster.rasputin("restore", folder, "--into", self.name)
-            self.send(self.counter(start, [start + 60 * minute], {**INSTANCE, "host.name": host}))
+            self.send(self.counter(start, [start + 60 * minute], {**sender, "host.name": host}))
         self.assertEqual(self.counted(), 60 * 21)  # The first point in the copy is a baseline.
 
     def test_doctor_names_the_attribute_of_gateways_that_send_to_different_nodes(self):

@@ -45,7 +45,8 @@ def exports_of(draw, name, habit):
     turn, added = draw.randrange(2, EXPORTS // 2), draw.choice(("os.type", model.LABEL))
     if habit == "labels":
         resource.update({"telemetry.sdk.name": "opentelemetry", "service.instance.id": "1"})
-        is_scraped, start, gateways = False, start or now, draw.choice(("ab", "aaab", "abcdef"))
+        is_scraped, start = False, start or now
+        gateways = draw.choice(("ab", "abcdef", ("", "a"), ("", "", "", "a", "b")))
     elif "service.instance.id" in resource:
         added = "os.type"  # With another label, its first point after a restore is a baseline.
     for number in range(EXPORTS):

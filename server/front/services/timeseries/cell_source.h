@@ -14,11 +14,9 @@
 #include <vector>
 
 #include "absl/status/status.h"
-#include "absl/status/statusor.h"
 #include "absl/strings/cord.h"
 #include "absl/strings/string_view.h"
 #include "api/timeseries/cell_parts.h"
-#include "api/timeseries/series.h"
 #include "rasputin/storage/v1/timeseries.pb.h"
 #include "rasputin/type/v1/collection.pb.h"
 #include "server/front/ports/ports.h"
@@ -58,13 +56,10 @@ struct StartedPoint {
   uint64_t family = 0;    // A hash of its resource, its metric and that start.
   uint64_t resource = 0;  // A hash of all attributes.
   Proof proof = Proof::kFamily;
-  uint64_t born_after_ms = 0;  // If this is not 0, the node has seen an export then that lacked it.
-  // The others are set only if its sender has an instance id [C-66].
-  uint64_t lease = 0;  // A hash of that sender and the start.
-  size_t labels = 0;   // A position in those of the portion.
-  size_t point = 0;    // Its place in the source.
+  uint64_t declared = 0;  // If its sender has an instance id, a hash of its stream and its metric.
+  uint64_t labels = 0;    // A hash of the resource's labels.
   uint64_t age_ms = 0;
-  bool is_carried_over = false;  // Another series gets the growth up to it.
+  bool is_carried_over = false;  // Another series gets the growth up to it [C-66].
 };
 
 // What a portion has from one resource of an SDK. The views are valid as long as their source.
@@ -72,9 +67,9 @@ struct SdkExport {
   uint64_t resource = 0;  // A hash of all attributes.
   uint64_t time_ms = 0;   // That of its first point, or 0 if the export is empty.
   uint64_t declared = 0;  // See OtlpResource::declared_hash.
+  uint64_t parting = 0;   // A hash of the attributes that part its totals from those of others.
   absl::string_view bytes{};
-  // The earliest of its running totals, or 0 if an instance id keeps them from counting twice.
-  uint64_t start_ns = 0;
+  uint64_t start_ns = 0;       // The earliest of the streams that gateways could double, or 0.
   absl::string_view metric{};  // It has that start.
 };
 
@@ -124,7 +119,6 @@ struct CellPortion {
   std::vector<RefusedPoints> refused;
   std::vector<StartlessPoint> startless;  // These have cells too.
   std::vector<StartedPoint> started;
-  std::vector<storage::v1::LabelLease::Term> labels;  // Those of the resources of leased points.
   std::vector<SdkExport> exports;
   // Each has sent the cells up to the next one's. Without these, the labels of a refused cell name
   // its sender.
@@ -160,11 +154,6 @@ class CellSource {
   virtual CellPortion Next() = 0;
   // Returns the key of the series of a KnownSample.
   virtual std::string KeyOf(absl::string_view /*spelling*/) { return ""; }
-  // Returns the series that a StartedPoint would have if its resource had these labels.
-  virtual absl::StatusOr<std::string> SeriesUnder(size_t /*point*/,
-                                                  const api::LabelViews& /*labels*/) {
-    return absl::UnimplementedError("the source has no such points");
-  }
   // This is called once all portions are delivered. A failed delivery is UNAVAILABLE instead.
   virtual CallResult Answer(const IngestResult& result) const = 0;
 };

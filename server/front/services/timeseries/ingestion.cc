@@ -145,7 +145,7 @@ class Ingestion::Job {
     while (!source_->AtEnd() && IsWanted()) {
       CellPortion portion = source_->Next();
       FollowStreams(&portion);
-      if (!portion.labels.empty() &&
+      if (!portion.started.empty() &&
           owner_->version_->in_force() >= range::kDeclaredStreamsVersion) {
         if (!co_await FollowLeases(&portion)) break;
       }
@@ -160,21 +160,23 @@ class Ingestion::Job {
 
   bool IsWanted() const { return !failed_ && owner_->calls_->Contains(call_); }
 
+  // With other resource attributes, a stream goes on in a new series.
+  uint64_t Target() const {
+    return collection_.id() + (collection_.options().resource_attributes_changed_ms() << 20);
+  }
+
   void FollowStreams(CellPortion* portion) {
     const Instant at = owner_->now().boot;
     for (const StartlessPoint& point : portion->startless)
       owner_->refusals_.AddStartless(at, name_, address_, point);
-    // With other resource attributes, a stream goes on in a new series.
-    const uint64_t target =
-        collection_.id() + (collection_.options().resource_attributes_changed_ms() << 20);
     for (const SdkExport& sent : portion->exports)
-      owner_->senders_.Add(at, target, collection_, sent);
-    owner_->births_.Judge(at, target, portion);
+      owner_->senders_.Add(at, Target(), collection_, sent);
+    owner_->births_.Judge(at, Target(), portion);
   }
 
   Task<bool> FollowLeases(CellPortion* portion) {
-    auto ends = co_await owner_->leases_.Lead(collection_.id(), source_.get(), portion,
-                                              owner_->now().boot, deadline_);
+    auto ends = co_await owner_->leases_.Lead(collection_.id(), Target(), portion, owner_->now(),
+                                              deadline_);
     if (!ends.ok()) {
       Fail(ends);
     } else if (!ends->empty()) {
@@ -183,7 +185,7 @@ class Ingestion::Job {
     co_return ends.ok();
   }
 
-  // These cells repeat points of the portion, so they are neither counted nor refused again.
+  // These cells repeat points of the portion, so the answer does not speak of them.
   Task<> EndTerms(std::vector<storage::v1::RecordedCell> cells) {
     Shipment shipment;
     shipment.cells = std::move(cells);

@@ -215,24 +215,17 @@ size_t OtlpReader::EnterList(uint32_t index) {
 
 // Of two labels with one name the later one holds, so a point's attribute wins.
 absl::StatusOr<std::string> OtlpReader::SeriesOfPoint(absl::string_view metric,
-                                                      absl::string_view quantile,
-                                                      const api::LabelViews& of_resource) {
+                                                      absl::string_view quantile) {
   own_labels_ = point_.attributes.labels();
   if (!quantile.empty()) own_labels_.emplace_back("quantile", quantile);
   SortByName(&own_labels_);
   labels_.clear();
-  std::merge(of_resource.begin(), of_resource.end(), own_labels_.begin(), own_labels_.end(),
-             std::back_inserter(labels_), HasEarlierName);
+  std::merge(resource_.labels.begin(), resource_.labels.end(), own_labels_.begin(),
+             own_labels_.end(), std::back_inserter(labels_), HasEarlierName);
   const auto kept = std::unique(labels_.rbegin(), labels_.rend(),
                                 [](const auto& a, const auto& b) { return a.first == b.first; });
   labels_.erase(labels_.begin(), kept.base());
   return api::SeriesKey(metric, &labels_);
-}
-
-absl::StatusOr<std::string> OtlpReader::SeriesUnder(size_t point, const api::LabelViews& labels) {
-  const PointList& list = lists_[points_[point].list];
-  CHECK(point_.Read(list.kind, points_[point].bytes).ok());
-  return SeriesOfPoint(list.name, "", labels);
 }
 
 std::string OtlpReader::EncodeGauge(double value, absl::string_view unit) {
@@ -310,38 +303,27 @@ void OtlpReader::NoteStart(const PointList& list, size_t cell, CellPortion* port
              (point_.time_ns - point_.start_ns) / kPointNanosecondsPerMs <= kYoungSdkMs) {
     point.proof = StartedPoint::Proof::kResource;
   }
-  if (IsOfInstance()) NoteLease(&point, portion);
-  portion->started.push_back(point);
-}
-
-// When a collection chooses other labels, they hold at once.
-void OtlpReader::NoteLease(StartedPoint* point, CellPortion* portion) const {
-  if (portion->labels.empty() || portion->labels.back().labels_hash() != resource_.labels_hash) {
-    storage::v1::LabelLease::Term& labels = portion->labels.emplace_back();
-    labels.set_labels_hash(resource_.labels_hash);
-    for (const auto& [name, value] : resource_.labels) {
-      labels.add_labels(name.data(), name.size());
-      // A longer value fits into no series, so the point's own attribute has replaced it.
-      labels.add_labels(value.data(), std::min(value.size(), api::kSeriesBytesMax));
-    }
+  if (IsOfInstance()) {
+    point.declared = MixIntoHash(portion->cells[cell].stream(), list.name) | 1;
+    point.labels = resource_.labels_hash;
+    point.age_ms =
+        (point_.time_ns - std::min(point_.time_ns, point_.start_ns)) / kPointNanosecondsPerMs;
   }
-  const uint64_t sender =
-      MixIntoHash(resource_.declared_hash, target_.options.resource_attributes_changed_ms());
-  point->lease = std::max<uint64_t>(MixIntoHash(sender, point_.start_ns), 1);
-  point->labels = portion->labels.size() - 1;
-  point->point = next_;
-  point->age_ms =
-      (point_.time_ns - std::min(point_.time_ns, point_.start_ns)) / kPointNanosecondsPerMs;
+  portion->started.push_back(point);
 }
 
 void OtlpReader::NoteExport(const PointList& list, CellPortion* portion) const {
   const uint64_t resource = resource_.attributes.hash();
   if (portion->exports.empty() || portion->exports.back().resource != resource) {
-    portion->exports.push_back({resource, point_.time_ns / kPointNanosecondsPerMs,
-                                resource_.declared_hash, list.resource});
+    portion->exports.push_back(
+        {resource, point_.time_ns / kPointNanosecondsPerMs, resource_.declared_hash,
+         resource_.has_instance_id ? resource_.labels_hash : resource, list.resource});
   }
   SdkExport& sent = portion->exports.back();
-  if (!list.is_cumulative || point_.start_ns == 0 || resource_.has_instance_id) return;
+  // [C-66] The running totals of an instance count once, but its gauges have a series for each
+  // label.
+  if (!(resource_.has_instance_id ? list.is_gauge : list.is_cumulative) || point_.start_ns == 0)
+    return;
   if (sent.start_ns != 0 && sent.start_ns <= point_.start_ns) return;
   sent.start_ns = point_.start_ns;
   sent.metric = list.name;

@@ -37,7 +37,6 @@ class OtlpReader final : public CellSource {
     return next_ == points_.size() && reports_.empty() && idle_resource_.empty();
   }
   CellPortion Next() override;
-  absl::StatusOr<std::string> SeriesUnder(size_t point, const api::LabelViews& labels) override;
   CallResult Answer(const IngestResult& result) const override;
 
  private:
@@ -72,18 +71,13 @@ class OtlpReader final : public CellSource {
   size_t EnterList(uint32_t list);
   absl::Status Convert(const PointList& list, absl::string_view bytes, CellPortion* portion);
   // These work on `point_`.
-  absl::StatusOr<std::string> SeriesOfPoint(absl::string_view metric, absl::string_view quantile) {
-    return SeriesOfPoint(metric, quantile, resource_.labels);
-  }
-  absl::StatusOr<std::string> SeriesOfPoint(absl::string_view metric, absl::string_view quantile,
-                                            const api::LabelViews& of_resource);
+  absl::StatusOr<std::string> SeriesOfPoint(absl::string_view metric, absl::string_view quantile);
   absl::Status AddValue(const PointList& list, CellPortion* portion);
   absl::Status AddEnd(const PointList& list, CellPortion* portion);
   absl::Status MakeCumulative(const PointList& list, storage::v1::RecordedCell* cell);
   // Returns whether the first total of the stream may have values that are not new.
   bool MayHavePast(const PointList& list) const;
   void NoteStart(const PointList& list, size_t cell, CellPortion* portion) const;
-  void NoteLease(StartedPoint* point, CellPortion* portion) const;
   void NoteExport(const PointList& list, CellPortion* portion) const;
   bool IsOfSdk() const { return resource_.is_sdk && !is_scraped_ && !is_derived_; }
   bool IsOfInstance() const { return IsOfSdk() && resource_.has_instance_id; }

@@ -20,12 +20,13 @@ inspection::v1::SenderResource DescribeSampled(const type::v1::Collection& colle
   OtlpResource resource;
   resource.Read(sent.bytes, ResourceChoice(collection.options()));
   inspection::v1::SenderResource shown;
-  shown.set_resource(sent.resource);
+  shown.set_resource(sent.parting);
   shown.set_collection(collection.name());
   shown.set_name(TalliedText(resource.sender, kSampledNameBytes));
   shown.set_metric(TalliedText(sent.metric, kSampledNameBytes));
   shown.set_first_ms(sent.time_ms);
-  for (const auto& [name, value] : resource.attributes.labels()) {
+  for (const auto& [name, value] :
+       resource.has_instance_id ? resource.labels : resource.attributes.labels()) {
     if (shown.attributes_size() == kSampledAttributesMax) break;
     inspection::v1::SenderResource::Attribute* const attribute = shown.add_attributes();
     attribute->set_name(TalliedText(name, kSampledNameBytes));
@@ -45,7 +46,7 @@ void SenderSample::Add(Instant now, uint64_t target, const type::v1::Collection&
   std::vector<Resource>& resources = senders_[sender];
   if (senders_.size() > kSendersMax) senders_.erase(std::prev(senders_.end()));
   auto found = std::find_if(resources.begin(), resources.end(), [&sent](const Resource& one) {
-    return one.shown.resource() == sent.resource;
+    return one.shown.resource() == sent.parting;
   });
   if (found == resources.end()) {
     if (resources.size() == kResourcesMax) return;

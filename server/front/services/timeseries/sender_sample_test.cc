@@ -12,7 +12,7 @@ namespace {
 
 void AddSampled(uint64_t sender, uint64_t resource, SenderSample* sample) {
   sample->Add(Instant(), 100, {},
-              {.resource = resource, .time_ms = 5000, .declared = sender, .start_ns = 1});
+              {.time_ms = 5000, .declared = sender, .parting = resource, .start_ns = 1});
 }
 
 std::multiset<uint64_t> ListSampled(const SenderSample& sample, Instant now = {}) {

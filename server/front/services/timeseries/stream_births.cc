@@ -36,7 +36,7 @@ void StreamBirths::Judge(Instant now, uint64_t target, CellPortion* portion) {
   }
   std::stable_sort(all.begin(), all.end(),
                    [](const auto& a, const auto& b) { return a.family < b.family; });
-  for (auto rest = absl::MakeSpan(all); !rest.empty();) {
+  for (auto rest = absl::MakeConstSpan(all); !rest.empty();) {
     const auto is_other = [&rest](const StartedPoint& one) { return one.family != rest[0].family; };
     const size_t count = std::find_if(rest.begin(), rest.end(), is_other) - rest.begin();
     JudgeFamily(now, rest.first(count), portion);
@@ -52,7 +52,8 @@ StreamBirths::Birth StreamBirths::BirthInResource(const StartedPoint& point,
   return {found->second.first_ms + kExportSpreadMs - 1, time_ms};
 }
 
-void StreamBirths::JudgeFamily(Instant now, absl::Span<StartedPoint> points, CellPortion* portion) {
+void StreamBirths::JudgeFamily(Instant now, absl::Span<const StartedPoint> points,
+                               CellPortion* portion) {
   if (streams_ >= kRememberedStreamsMax && !families_.contains(points[0].family)) return;
   Family& last = families_[points[0].family];
   Family next{{}, 0, now};
@@ -65,7 +66,7 @@ void StreamBirths::JudgeFamily(Instant now, absl::Span<StartedPoint> points, Cel
   const bool is_later = next.time_ms >= last.time_ms + kExportSpreadMs;
   const bool goes_on = known > 0 && known == last.births.size() && is_later &&
                        next.time_ms <= last.time_ms + kYoungStreamMs;
-  for (StartedPoint& point : points) {
+  for (const StartedPoint& point : points) {
     storage::v1::RecordedCell& cell = portion->cells[point.cell];
     Birth& birth = next.births[cell.stream()];
     if (point.proof == StartedPoint::Proof::kNone) {
@@ -79,10 +80,8 @@ void StreamBirths::JudgeFamily(Instant now, absl::Span<StartedPoint> points, Cel
     }
     // A point from before the birth shows that the stream is older than it seemed.
     if (birth.after_ms == 0 || cell.time_ms() <= birth.after_ms ||
-        cell.time_ms() > birth.first_point_ms + kYoungStreamMs)
+        cell.time_ms() > birth.first_point_ms + kYoungStreamMs || !cell.may_be_counted())
       continue;
-    point.born_after_ms = birth.after_ms;
-    if (!cell.may_be_counted()) continue;
     cell.set_may_be_counted(false);
     storage::v1::RunningTotal more;
     more.set_born_after_ms(birth.after_ms);

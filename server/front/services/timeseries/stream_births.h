@@ -23,7 +23,7 @@ namespace rasputin::server {
 class StreamBirths {
  public:
   // Clears `may_be_counted` in the cells of streams that have just begun, and sets `born_after_ms`
-  // in their totals and points. Each `target` has series of its own.
+  // in their totals. Each `target` has series of its own.
   void Judge(Instant now, uint64_t target, CellPortion* portion);
 
  private:
@@ -47,7 +47,7 @@ class StreamBirths {
 
   // Returns what the exports of its resource say about a stream that its family has not had.
   Birth BirthInResource(const StartedPoint& point, uint64_t time_ms) const;
-  void JudgeFamily(Instant now, absl::Span<StartedPoint> points, CellPortion* portion);
+  void JudgeFamily(Instant now, absl::Span<const StartedPoint> points, CellPortion* portion);
   void ForgetSilent(Instant now);
 
   std::unordered_map<uint64_t, Family> families_;
