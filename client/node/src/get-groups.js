@@ -15,7 +15,8 @@ const { toNumber } = require('./wire');
 
 // Fewer gets cost less as calls of their own.
 const GETS_MIN = 3;
-const GETS_MAX = 256;
+// A node at first runs only so many gets of a call for each range. More could wait behind a lock.
+const GETS_MAX = 16;
 // A get takes at most so much in a message beside its own request.
 const OVERHEAD_BYTES = 16;
 const PAUSE_MS = 10_000;

@@ -90,7 +90,7 @@ test('a shared call has the time of its gets, and bounded size', async (t) => {
   assert.deepEqual(times.sort(), ['a,b,c 300000', 'd,e,f 100000']);
   await getAll(client, 'k'.repeat(300));
   await getAll(client, Array(10).fill('k'.repeat(8192)));
-  assert.deepEqual(new Set(groups.map(({ keys }) => keys.length)), new Set([256, 44, 7, 3]));
+  assert.deepEqual(new Set(groups.map(({ keys }) => keys.length)), new Set([16, 12, 7, 3]));
 });
 
 test('a cancellation ends one get, and the last one ends the call', async (t) => {

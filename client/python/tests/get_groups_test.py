@@ -153,7 +153,7 @@ def test_a_shared_call_has_the_time_of_its_gets_and_bounded_size(monkeypatch):
         assert times == {b"abc": 300_000, b"def": 100_000}
         await values(start(client, "k" * 300))
         await values(start(client, ["k" * 8192] * 10))
-        assert {len(one.request.operations) for one in node.shared[2:]} == {256, 44, 7, 3}
+        assert {len(one.request.operations) for one in node.shared[2:]} == {16, 12, 7, 3}
 
     run(test)
 

@@ -60,6 +60,7 @@ def calls_that_recover_one_by_one_give_one_warning(s):
         failing = time.monotonic() - began < 3.5 + 0.5 * keys.index(call.request.key)
         return (faults.refuse("RANGE_MISMATCH") if failing else faults.forward)(call)
     s.always("Kv/Get", recovering)
+    s.always("Kv/Pipeline", faults.refuse("RANGE_MISMATCH"))  # [L-42]
     began = time.monotonic()
     for answer in s.call("parallel", commands=[dict(op="get", key=key) for key in keys]):
         result_of(answer)

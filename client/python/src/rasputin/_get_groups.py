@@ -19,7 +19,8 @@ if TYPE_CHECKING:
 
 # Fewer gets cost less as calls of their own.
 _GETS_MIN = 3
-_GETS_MAX = 256
+# A node at first runs only so many gets of a call for each range. More could wait behind a lock.
+_GETS_MAX = 16
 # A larger request would count as a transfer [L-35].
 _BYTES_MAX = 64 << 10
 # A get takes at most so much in a message beside its own request.
