@@ -320,6 +320,10 @@ bool PlacementModel::HasRoom(const Range& range, uint32_t store, MoveCause cause
   if (HasRefused(range, store)) return false;
   const Store& state = stores_[store];
   const uint64_t coming = state.bytes_in + BytesToCopy(range, store);
+  // The store itself asks for the room twice. A repair tries it anyway.
+  if (cause > MoveCause::kFactor && IsLarge(*range.view) && state.view->capacity_bytes != 0 &&
+      state.view->available_bytes < coming + BytesToCopy(range, store))
+    return false;
   if (!IsTight(*state.view, coming)) return true;
   const uint64_t needed = kRepairLeavesFreeBytes + coming;
   return cause <= MoveCause::kFactor && state.view->available_bytes >= needed;

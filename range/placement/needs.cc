@@ -34,6 +34,7 @@ struct Misplaced {
 // The voter that is most urgently in the wrong place.
 Misplaced FindMisplaced(const PlacementModel& model, const Range& range) {
   Misplaced found;
+  uint32_t stuck = kNoStore;
   for (const uint32_t store : range.voters) {
     const Store& state = model.stores()[store];
     const bool is_stuck = model.HasRefused(range, store) &&
@@ -44,7 +45,10 @@ Misplaced FindMisplaced(const PlacementModel& model, const Range& range) {
                             : is_stuck                    ? MoveCause::kNoRoom
                                                           : MoveCause::kBalance;
     if (cause < found.cause) found = {store, cause};
+    if (cause == MoveCause::kNoRoom) stuck = store;
   }
+  // No other live voter could leave while that one lags.
+  if (stuck != kNoStore && found.cause != MoveCause::kDeadStore) return {stuck, MoveCause::kNoRoom};
   return found;
 }
 
@@ -100,7 +104,8 @@ std::optional<PlacementNeed> NeedOfMisplaced(const PlacementModel& model, size_t
     need.kind = MoveKind::kTransferLease;
     return need;
   }
-  if (!dead && OthersLag(range, misplaced.store)) return Wait(range, obstacles);
+  const bool takes_a_copy = !dead && misplaced.cause != MoveCause::kNoRoom;
+  if (takes_a_copy && OthersLag(range, misplaced.store)) return Wait(range, obstacles);
   const bool spare = range.voters.size() > range.factor;
   if (spare && KeepsMajority(model, range, misplaced.store, kNoStore)) {
     need.kind = MoveKind::kRemove;

@@ -159,7 +159,9 @@ bool Planner::PlanNeed(const PlacementNeed& need) {
   if (constrained) ++obstacles_.constrained;
   if (LacksOnlyRoom(range, need)) ++obstacles_.too_large;
   // A requirement that no store meets may stand for ever, and must not hold up other collections.
-  if (need.cause == MoveCause::kConstraint) repairs_left_ = others_left;
+  // Nor must a lack of room stop the balance, which may make room.
+  if (need.cause == MoveCause::kConstraint || need.cause == MoveCause::kNoRoom)
+    repairs_left_ = others_left;
   return false;
 }
 

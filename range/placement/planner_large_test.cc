@@ -32,6 +32,7 @@ TEST(LargeRanges, MakeNoDiskTightForTheSakeOfBalance) {
   const std::string ranges = "range 7 1* 2 3 mib=6000\nrange 8 1 2* 3 mib=6000\n";
   EXPECT_THAT(PlanOfLarge("store 3\nstore 4 free=12 gib=100\n" + ranges), HasSubstr("->4 balance"));
   EXPECT_EQ(PlanOfLarge("store 3\nstore 4 free=10 gib=100\n" + ranges), "");
+  EXPECT_EQ(PlanOfLarge("store 3\nstore 4 free=50 gib=20\n" + ranges), "");
 }
 
 TEST(LargeRanges, NeedNoRoomForWhatIsArriving) {
@@ -46,6 +47,9 @@ TEST(LargeRanges, LeaveAStoreThatRefusesTheirCopy) {
   EXPECT_EQ(PlanOfLarge("store 3\nstore 4\nrange 7 1* 2 3 lagging=3 refused_by=3\n"),
             "replace 7 3->4 no-room\n");
   EXPECT_EQ(PlanOfLarge("store 3\nstore 4\nrange 7 1* 2 3 refused_by=3\n"), "");
+  EXPECT_EQ(PlanOfLarge(
+                "store 3\nstore 4 state=decommissioning\nrange 7 1* 4 3 lagging=3 refused_by=3\n"),
+            "replace 7 3->2 no-room\n");
   EXPECT_EQ(PlanOfLarge("store 3\nstore 4\nrange 7 1* 2 3 learner=4 refused_by=4\n"),
             "remove 7 4-> leftover\n");
   EXPECT_EQ(

@@ -23,6 +23,7 @@ using type::v1::ReplicaDescriptor;
 
 namespace {
 
+constexpr uint64_t kSlowCopyBytesPerSecond = 4 << 20;
 // The colocation requests of a silent store count for this long.
 constexpr Duration kColocationSilenceMax = std::chrono::seconds(30);
 // Balancing does not undo a move within this time, so that short swings of load move nothing back.
@@ -462,6 +463,12 @@ PlacementRange PlacementView::RangeOf(const ClockReading& now,
   if (const auto it = learners_.find(id); it != learners_.end()) {
     range.learner_for = now.boot - it->second.advanced_at.value_or(it->second.since);
     range.learner_advances = CopyAdvances(now, range.id);
+    // Nobody reports a copy that is queued, comes with a parent's, or is sent by an older node.
+    const auto answers = [this](StoreId store) { return !IsUnresponsive(store.value()); };
+    if (!it->second.advanced_at.has_value() && std::ranges::any_of(range.lagging, answers)) {
+      const std::chrono::seconds copying(range.size_bytes / kSlowCopyBytesPerSecond);
+      range.learner_for -= std::min<Duration>(range.learner_for, copying);
+    }
   }
   const auto backoff = backoff_until_.find(id);
   if (backoff != backoff_until_.end() && now.boot < backoff->second) range.blocked = true;
