@@ -12,6 +12,7 @@
 #include "kv/engine/testing/memory_engine.h"
 #include "kv/format/item_key.h"
 #include "kv/format/key.h"
+#include "kv/range_state/read_cache.h"
 #include "kv/timeseries/timeseries_type.h"
 #include "rasputin/storage/v1/journal.pb.h"
 #include "rasputin/storage/v1/timeseries.pb.h"
@@ -83,7 +84,7 @@ TEST_F(LabelLeaseTest, ANewLeaseLeavesThePastOfAnOldStreamAlone) {
 TEST_F(LabelLeaseTest, NewLeasesDeleteThoseThatHaveRestedForADay) {
   ClaimAll({2, 3}, "a", 1);
   now_ms_ += 24 * 3600 * 1000;
-  ClaimAll({3}, "a", 2);
+  ClaimAll({3}, "a", 20);
   ++now_ms_;
   ClaimAll({1}, "a", 1);
   EXPECT_FALSE(Has(2));
@@ -95,6 +96,8 @@ TEST_F(LabelLeaseTest, ARangeThatEndsAmongLeasesHasOnlyItsOwnAndNoLanes) {
   scope_.end = end;
   EXPECT_EQ(ClaimAll({1, 2, 3, 4}, "a", 1).leases_size(), 2);
   EXPECT_FALSE(Has(3));
+  ReadCache cache(1 << 20);
+  scope_.read_cache = &cache;
   const auto lanes = TimeseriesType().Read(scope_, Operation::kJournalRead, {}, engine_);
   ASSERT_TRUE(lanes.ok()) << lanes.status();
   EXPECT_EQ(lanes->code, OutcomeCode::kOk);

@@ -327,6 +327,24 @@ class CumulativeTest(collections.ClusterCase):
                         for code in ("a" if 2 <= minute <= 8 else "ab")))
         self.assertEqual(self.by_label("code"), dict.fromkeys("ab", 720))
 
+    def test_a_backlog_from_before_an_instances_first_export_counts_nothing_twice(self):
+        self.create()
+        start = int(time.time()) - 2 * HOUR
+        for minute, host in (6, "b"), (5, "a"), (4, "b"):
+            self.rejects(self.counter(start, [start + 60 * minute],
+                                      {**INSTANCE, "host.name": host}))
+        self.assertEqual(self.counted(), 360)
+
+    def test_a_dip_is_no_baseline_under_further_labels(self):
+        self.create()
+        start = int(time.time()) - 2 * HOUR
+        self.send(self.total(start, start + 60, 1000, INSTANCE))
+        named = {**INSTANCE, "k8s.pod.name": "p"}
+        self.assertTrue(self.rejects(self.total(start, start + 180, 0, named)))
+        for minute, total in (4, 1010), (5, 1020):
+            self.send(self.total(start, start + 60 * minute, total, named))
+        self.assertEqual(self.counted(), 1010)
+
     def test_a_point_of_the_future_takes_no_lease(self):
         self.create()
         start = int(time.time()) - 2 * HOUR

@@ -59,7 +59,6 @@ struct StartedPoint {
   uint64_t declared = 0;  // If its sender has an instance id, a hash of its stream and its metric.
   uint64_t labels = 0;    // A hash of the resource's labels.
   uint64_t age_ms = 0;
-  bool is_carried_over = false;  // Another series gets the growth up to it [C-66].
 };
 
 // What a portion has from one resource of an SDK. The views are valid as long as their source.
@@ -119,6 +118,8 @@ struct CellPortion {
   std::vector<RefusedPoints> refused;
   std::vector<StartlessPoint> startless;  // These have cells too.
   std::vector<StartedPoint> started;
+  // Each begins a stream in another series, if the cell at its place is accepted [C-66].
+  std::vector<storage::v1::RecordedCell> successors;
   std::vector<SdkExport> exports;
   // Each has sent the cells up to the next one's. Without these, the labels of a refused cell name
   // its sender.

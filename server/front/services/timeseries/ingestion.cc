@@ -175,24 +175,10 @@ class Ingestion::Job {
   }
 
   Task<bool> FollowLeases(CellPortion* portion) {
-    auto ends = co_await owner_->leases_.Lead(collection_.id(), Target(), portion, owner_->now(),
-                                              deadline_);
-    if (!ends.ok()) {
-      Fail(ends);
-    } else if (!ends->empty()) {
-      deliveries_.Spawn(EndTerms(std::move(*ends)));
-    }
-    co_return ends.ok();
-  }
-
-  // These cells repeat points of the portion, so the answer does not speak of them.
-  Task<> EndTerms(std::vector<storage::v1::RecordedCell> cells) {
-    Shipment shipment;
-    shipment.cells = std::move(cells);
-    shipment.is_idempotent = true;
-    const Delivered delivered =
-        co_await owner_->sender_->Deliver(collection_, std::move(shipment), deadline_);
-    if (!delivered.response.ok()) Fail(delivered.response);
+    const RangeAnswer led = co_await owner_->leases_.Lead(collection_.id(), Target(), portion,
+                                                          owner_->now(), deadline_);
+    if (!led.ok()) Fail(led);
+    co_return led.ok();
   }
 
   void Ship(CellPortion portion) {
@@ -254,6 +240,19 @@ class Ingestion::Job {
     for (const auto& [place, hash] : portion.unknown) {
       if (reasons[place] == nullptr) owner_->journal_.Learn(hash);
     }
+    // From a total that was refused as too low, the stream's past would count again.
+    std::erase_if(portion.successors, [&](const auto& cell) { return reasons[cell.place()]; });
+    if (!portion.successors.empty()) co_await DeliverSuccessors(std::move(portion.successors));
+  }
+
+  // These cells repeat points of a portion, so the answer does not speak of them.
+  Task<> DeliverSuccessors(std::vector<storage::v1::RecordedCell> cells) {
+    Shipment shipment;
+    shipment.cells = std::move(cells);
+    shipment.is_idempotent = true;
+    const Delivered delivered =
+        co_await owner_->sender_->Deliver(collection_, std::move(shipment), deadline_);
+    if (!delivered.response.ok()) Fail(delivered.response);
   }
 
   // The answer has no partial success for these, since Go's SDK would make that an error of the
@@ -268,7 +267,7 @@ class Ingestion::Job {
         "sender the resource attribute ",
         kCountFirstTotals, "=true");
     for (const StartedPoint& point : portion.started) {
-      if (!delivered.baselines[point.cell] || point.is_carried_over) continue;
+      if (!delivered.baselines[point.cell]) continue;
       const std::string& series = delivered.cells[point.cell].series();
       const std::string& reason = point.proof == StartedPoint::Proof::kNone ? certain : likely;
       owner_->refusals_.Add(owner_->now().boot, name_, address_,

@@ -9,6 +9,7 @@
 #include <optional>
 #include <tuple>
 #include <utility>
+#include <vector>
 
 #include "absl/strings/cord.h"
 #include "absl/types/span.h"
@@ -33,28 +34,31 @@ uint64_t TimeNsOf(const RecordedCell& cell) {
   return cell.time_ms() * kLeaseNsPerMs + cell.nanoseconds();
 }
 
-void LeadPoint(const LabelLease* lease, StartedPoint* point, CellPortion* portion,
-               std::vector<RecordedCell>* ends) {
+void LeadPoint(const LabelLease* lease, const StartedPoint& point, CellPortion* portion) {
   if (lease == nullptr) return;
-  RecordedCell& cell = portion->cells[point->cell];
+  RecordedCell& cell = portion->cells[point.cell];
   const uint64_t time_ns = TimeNsOf(cell);
   const auto& terms = lease->terms();
-  const auto term = std::find_if(terms.rbegin(), terms.rend(),
-                                 [time_ns](const auto& one) { return one.from_ns() <= time_ns; });
-  if (term == terms.rend()) return;
-  cell.set_series(term->series());
-  if (term + 1 == terms.rend()) return;
-  if (term->from_ns() == time_ns) {
-    RecordedCell& end = ends->emplace_back(cell);
-    end.set_series((term + 1)->series());
-    // Should the lease be lost, the mark keeps the stream from going on in that series.
-    storage::v1::RunningTotal mark;
-    mark.set_is_superseded(true);
-    CHECK(mark.AppendToString(end.mutable_total()));
+  // The first point of a later term is also the last one of the term before.
+  const auto next = std::find_if(terms.begin() + 1, terms.end(),
+                                 [time_ns](const auto& one) { return one.from_ns() >= time_ns; });
+  const LabelLease::Term& term = *(next - 1);
+  if (time_ns < term.from_ns() && cell.series() != term.series()) {
+    // It may be a repeat from before the lease, and must count in neither series.
     cell.set_is_gauge(true);
-    point->is_carried_over = true;
+    return;
   }
-  cell.set_may_be_counted(true);
+  cell.set_series(term.series());
+  if (&term != &terms[0]) cell.set_may_be_counted(true);
+  if (next == terms.end() || next->from_ns() != time_ns) return;
+  RecordedCell& baseline = portion->successors.emplace_back(cell);
+  baseline.set_place(static_cast<uint32_t>(point.cell));
+  baseline.set_series(next->series());
+  baseline.set_is_gauge(true);
+  // Should the lease be lost, the mark keeps the stream from going on in the old series.
+  storage::v1::RunningTotal mark;
+  mark.set_is_superseded(true);
+  CHECK(mark.AppendToString(cell.mutable_total()));
 }
 
 }  // namespace
@@ -63,22 +67,20 @@ size_t LabelLeases::Known::Bytes() const {
   return 2 * sizeof(Known) + (lease == nullptr ? 0 : 256 + lease->ByteSizeLong());
 }
 
-Task<AnswerOr<std::vector<RecordedCell>>> LabelLeases::Lead(uint64_t collection, uint64_t target,
-                                                            CellPortion* portion, ClockReading now,
-                                                            Instant deadline) {
+Task<RangeAnswer> LabelLeases::Lead(uint64_t collection, uint64_t target, CellPortion* portion,
+                                    ClockReading now, Instant deadline) {
   if (now.boot >= forgets_at_) ForgetOld(now.boot);
   // Ranges refuse later points, whose lease would outlast all others.
   const uint64_t latest_ms = now.wall_us / 1000 + 2 * kv::kCellAheadMaxMs;
-  std::vector<RecordedCell> ends;
   std::vector<Due> due;
-  for (StartedPoint& point : portion->started) {
+  for (const StartedPoint& point : portion->started) {
     const RecordedCell& cell = portion->cells[point.cell];
     if (point.declared == 0 || cell.time_ms() > latest_ms) continue;
     const Due one{MixIntoHash(point.declared, target), TimeNsOf(cell), &point};
     const auto found = known_.find(one.lease);
     if (found != known_.end() && one.time_ns <= found->second.until_ns &&
         (found->second.lease != nullptr || found->second.labels == point.labels)) {
-      LeadPoint(found->second.lease.get(), &point, portion, &ends);
+      LeadPoint(found->second.lease.get(), point, portion);
     } else {
       due.push_back(one);
     }
@@ -99,12 +101,12 @@ Task<AnswerOr<std::vector<RecordedCell>>> LabelLeases::Lead(uint64_t collection,
     for (LabelLease& lease : *result->mutable_leases()) {
       Known known{lease.until_ns(), rest[0].point->labels, nullptr, now.boot};
       if (!lease.terms().empty()) known.lease = std::make_shared<LabelLease>(std::move(lease));
-      LeadPoint(known.lease.get(), rest[0].point, portion, &ends);
+      LeadPoint(known.lease.get(), *rest[0].point, portion);
       Remember(rest[0].lease, known);
       rest.remove_prefix(1);
     }
   }
-  co_return std::move(ends);
+  co_return RangeAnswer();
 }
 
 // A Collector often learns of a new pod late, so a young stream may soon get further labels.

@@ -11,7 +11,6 @@
 #include <cstdint>
 #include <memory>
 #include <unordered_map>
-#include <vector>
 
 #include "rasputin/storage/v1/timeseries.pb.h"
 #include "server/front/routing/dispatcher.h"
@@ -24,11 +23,10 @@ class LabelLeases {
   LabelLeases(const FrontOptions* options, Dispatcher* dispatcher)
       : options_(options), dispatcher_(dispatcher) {}
 
-  // Changes the cells of a portion that StreamBirths has judged, and returns the further cells that
-  // end a term. Each `target` has series of its own. It waits only if a lease is unknown or over.
-  Task<AnswerOr<std::vector<storage::v1::RecordedCell>>> Lead(uint64_t collection, uint64_t target,
-                                                              CellPortion* portion,
-                                                              ClockReading now, Instant deadline);
+  // Changes the cells of a portion that StreamBirths has judged, and adds their successors. Each
+  // `target` has series of its own. It waits only if a lease is unknown or over.
+  Task<RangeAnswer> Lead(uint64_t collection, uint64_t target, CellPortion* portion,
+                         ClockReading now, Instant deadline);
 
  private:
   struct Known {
@@ -45,7 +43,7 @@ class LabelLeases {
   struct Due {
     uint64_t lease = 0;
     uint64_t time_ns = 0;
-    StartedPoint* point = nullptr;
+    const StartedPoint* point = nullptr;
   };
 
   storage::v1::LabelClaim ClaimOf(const Due& due, const storage::v1::RecordedCell& cell) const;
