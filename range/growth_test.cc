@@ -60,7 +60,7 @@ TEST_F(RangeGrowth, StoresThatComeAndGoCauseFewSplitsOnce) {
   const uint64_t before = model.ranges();
   model.AddStore();
   EXPECT_TRUE(model.Settle());
-  EXPECT_LE(model.ranges(), before * 4 / 3 + 1);
+  EXPECT_LT(model.ranges(), before * 2);
   const uint64_t changes = model.splits + model.merges;
   for (const uint64_t stores : {3, 4, 3}) {
     model.stores = stores;
@@ -86,7 +86,7 @@ TEST_F(RangeGrowth, AnUpgradedClusterMergesThoughItIsStrained) {
   model.saturation_min = model.saturation_max = 1;
   model.Cut(180 * kGib, 1000);
   EXPECT_TRUE(model.Settle());
-  EXPECT_LE(model.ranges(), 70u);
+  EXPECT_LE(model.ranges(), 80u);
   EXPECT_EQ(model.splits, 0u);
 }
 

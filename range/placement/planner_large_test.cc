@@ -32,7 +32,7 @@ TEST(LargeRanges, MakeNoDiskTightForTheSakeOfBalance) {
   const std::string ranges = "range 7 1* 2 3 mib=6000\nrange 8 1 2* 3 mib=6000\n";
   EXPECT_THAT(PlanOfLarge("store 3\nstore 4 free=12 gib=100\n" + ranges), HasSubstr("->4 balance"));
   EXPECT_EQ(PlanOfLarge("store 3\nstore 4 free=10 gib=100\n" + ranges), "");
-  EXPECT_EQ(PlanOfLarge("store 3\nstore 4 free=50 gib=20\n" + ranges), "");
+  EXPECT_EQ(PlanOfLarge("store 3\nstore 4 free=40 gib=20\n" + ranges), "");
 }
 
 TEST(LargeRanges, NeedNoRoomForWhatIsArriving) {

@@ -70,6 +70,8 @@ uint64_t GrowthModel::Round() {
   for (uint64_t store = 0; store < stores; ++store) {
     processors_[store].set_used_cores(Draw(saturation_min, saturation_max));
     processors_[store].set_spare_cores(1 - processors_[store].used_cores());
+    last_minutes_[store].push_back(processors_[store]);
+    if (last_minutes_[store].size() > 60) last_minutes_[store].pop_front();
   }
   for (uint64_t store = 0; store < stores; ++store) {
     const RangeReview common = BeginReview(store, known_ranges);
@@ -110,6 +112,11 @@ LedLoad GrowthModel::LoadOf(uint64_t store) const {
   double bytes = 0;
   for (const Range& range : ranges_) bytes += range.leader == store ? range.bytes : 0;
   return {.requests_per_second = requests_per_second * bytes / total_bytes_};
+}
+
+const type::v1::ProcessorLoad* GrowthModel::PeakOf(uint64_t store) const {
+  return &*std::ranges::max_element(last_minutes_.at(store), {},
+                                    [](const auto& load) { return load.used_cores(); });
 }
 
 RangeReview GrowthModel::BeginReview(uint64_t store, uint64_t known_ranges) const {
@@ -160,9 +167,9 @@ void GrowthModel::MergeOne(uint64_t store, RangeReview review) {
     const Range right = ranges_[i + 1];
     review.descriptor = Describe(i);
     review.load = Measure(i, review.store_load);
-    const MergeVerdict verdict = DecideMerge(
-        review, Describe(i + 1), Measure(i + 1, LoadOf(right.leader)), review.thresholds, {},
-        {false, &processors_[store], &processors_[right.leader]});
+    const MergeVerdict verdict =
+        DecideMerge(review, Describe(i + 1), Measure(i + 1, LoadOf(right.leader)),
+                    review.thresholds, {}, {false, PeakOf(store), PeakOf(right.leader)});
     if (!verdict.merge && !verdict.align) continue;
     if (verdict.align) copied_bytes += static_cast<uint64_t>(right.bytes);
     ranges_[i].bytes += right.bytes;

@@ -10,6 +10,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <deque>
 #include <map>
 #include <random>
 #include <string>
@@ -65,6 +66,7 @@ class GrowthModel {
   RangeDescriptor Describe(size_t index) const;
   type::v1::RangeLoad Measure(size_t index, const LedLoad& store);
   LedLoad LoadOf(uint64_t store) const;
+  const type::v1::ProcessorLoad* PeakOf(uint64_t store) const;
   // Returns what the reviews of one store have in common.
   RangeReview BeginReview(uint64_t store, uint64_t known_ranges) const;
   void SplitSome(uint64_t store, const RangeReview& common);
@@ -74,6 +76,7 @@ class GrowthModel {
   std::vector<Range> ranges_ = {Range()};
   double total_bytes_ = 0;
   std::map<uint64_t, type::v1::ProcessorLoad> processors_;  // The key is the number of a store.
+  std::map<uint64_t, std::deque<type::v1::ProcessorLoad>> last_minutes_;  // A round is a second.
   std::map<uint64_t, size_t> cursors_;  // A store's search for a merge goes on at this range.
 };
 

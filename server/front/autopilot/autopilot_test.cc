@@ -272,8 +272,10 @@ TEST(Autopilot, WhatSomebodyElseHasMergedMeanwhileIsNotFollowedByOneMore) {
   EXPECT_EQ(cluster.carried[2].age_seconds(), 100'000u);
   const auto report = Describe(&cluster, 2);
   EXPECT_EQ(report.range().replicas_size(), 3) << "what was learned of the absorbed range's place";
+  // The review that follows the merge finds the next neighbour too busy.
   EXPECT_EQ(OutcomesOf(report, DECISION_KIND_MERGE),
-            (std::vector{DECISION_OUTCOME_DONE, DECISION_OUTCOME_BEGUN}));
+            (std::vector{type::v1::DECISION_OUTCOME_NOT_TAKEN, DECISION_OUTCOME_DONE,
+                         DECISION_OUTCOME_BEGUN}));
 }
 
 TEST(Autopilot, ABusyNeighbourIsNotAbsorbed) {
@@ -543,7 +545,7 @@ TEST(Autopilot, AStartingNodeDecidesNothingWithoutTheDirectory) {
   FrontOptions options = WithAutopilot();
   options.directory_period = seconds(1);
   FakeCluster cluster(3, options);
-  cluster.held = {{2, 1}};
+  cluster.held = {{2, 1}, {2, 3}};
   cluster.RestartFront(2);
   cluster.review_options.clear();
   Pass(seconds(10), &cluster);
