@@ -30,6 +30,8 @@ constexpr absl::string_view kLabelLeasesStart = "\xfe\x7f";
 constexpr absl::string_view kLabelLeasesEnd = "\xfe\x80";
 constexpr uint64_t kLabelLeaseKeptMs = uint64_t{24} * 3600 * 1000;
 constexpr size_t kClaimedBytesMax = 1 << 20;
+// A lease forgets its older terms.
+constexpr int kLabelTermsMax = 64;
 
 size_t CountLabelsOf(absl::string_view series) {
   size_t count = 0;
@@ -38,16 +40,39 @@ size_t CountLabelsOf(absl::string_view series) {
   return count;
 }
 
-// Returns whether the lease has changed.
+// Gateways that give as many labels, or fewer, must not pull a stream to and fro.
+bool HasBetterLabels(const LabelClaim& claim, const LabelLease& lease) {
+  const std::string& series = lease.terms().rbegin()->series();
+  if (claim.choice_ms() != lease.choice_ms())
+    return claim.choice_ms() > lease.choice_ms() && claim.series() != series;
+  return CountLabelsOf(claim.series()) > CountLabelsOf(series);
+}
+
+// These return whether the lease has changed.
 bool GrantLabels(const LabelClaim& claim, LabelLease* lease) {
   const bool is_new = lease->terms().empty();
   if (!is_new && claim.time_ns() <= lease->until_ns()) return false;
-  if (is_new || CountLabelsOf(claim.series()) > CountLabelsOf(lease->terms().rbegin()->series())) {
+  if (is_new || HasBetterLabels(claim, *lease)) {
     LabelLease::Term* const term = lease->add_terms();
     term->set_series(claim.series());
     if (!is_new || claim.may_have_past()) term->set_from_ns(claim.time_ns());
   }
   lease->set_until_ns(claim.until_ns());
+  lease->set_choice_ms(std::max(lease->choice_ms(), claim.choice_ms()));
+  return true;
+}
+
+// Of two terms with one beginning, that of the newest point holds.
+bool RestoreTerm(const LabelClaim& claim, LabelLease* lease) {
+  auto& terms = *lease->mutable_terms();
+  const auto found = std::ranges::find(terms, claim.restored_from_ns(), &LabelLease::Term::from_ns);
+  if (found != terms.end() && claim.until_ns() <= lease->until_ns()) return false;
+  LabelLease::Term& term = found != terms.end() ? *found : *terms.Add();
+  term.set_from_ns(claim.restored_from_ns());
+  term.set_series(claim.series());
+  std::sort(terms.pointer_begin(), terms.pointer_end(),
+            [](const auto* a, const auto* b) { return a->from_ns() < b->from_ns(); });
+  lease->set_until_ns(std::max({lease->until_ns(), claim.until_ns(), claim.restored_from_ns()}));
   return true;
 }
 
@@ -116,10 +141,13 @@ absl::StatusOr<Outcome> ApplyClaimLabels(const RangeScope& scope, const Command&
     if (absl::Status status = LoadLabelLease(scope, key, *batch, &lease); !status.ok())
       return status;
     const bool is_new = lease.terms().empty();
-    if (GrantLabels(claim, &lease))
+    if (claim.has_restored_from_ns() ? RestoreTerm(claim, &lease) : GrantLabels(claim, &lease)) {
+      if (lease.terms_size() > kLabelTermsMax) lease.mutable_terms()->DeleteSubrange(0, 1);
       PutHiddenRow(scope, key, command.version, lease.SerializeAsString(), batch);
+    }
     if (is_new) created.push_back(std::move(key));
-    if (lease.terms_size() == 1 && lease.terms(0).series() == claim.series()) lease.clear_terms();
+    if (lease.terms_size() == 1 && lease.terms(0).series() == claim.series())
+      lease.mutable_terms(0)->clear_series();
     bytes += lease.ByteSizeLong();
   }
   // For each new row two others are looked at, so at most about half of all rows are idle.

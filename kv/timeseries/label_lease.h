@@ -1,4 +1,4 @@
-// Applies kClaimLabels, which grants and renews the leases of senders' labels [C-66].
+// Applies kClaimLabels, which grants, renews and restores the leases of senders' labels [C-66].
 //
 // storage/v1/timeseries.proto has its body. A repeated command does no harm, and a malformed one
 // changes nothing. An error status means an engine failure or damage [H-18]. The functions are

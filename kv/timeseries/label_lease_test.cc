@@ -36,6 +36,7 @@ class LabelLeaseTest : public testing::Test {
       claim.set_time_ns(time);
       claim.set_until_ns(time + 10);
       claim.set_may_have_past(may_have_past);
+      claim.MergeFrom(extras_);
     }
     Command command;
     command.version = now_ms_ << 16;
@@ -65,15 +66,47 @@ class LabelLeaseTest : public testing::Test {
   IndexedBatch batch_{&engine_};
   RangeScope scope_;
   uint64_t now_ms_ = 1;
+  storage::v1::LabelClaim extras_;  // Each claim has these fields.
 };
 
 TEST_F(LabelLeaseTest, OnlyFurtherLabelsGetATermAndOnlyAfterTheEnd) {
-  EXPECT_EQ(Claim("a", 5), "15");
+  EXPECT_EQ(Claim("a", 5), "0 15");
   EXPECT_EQ(Claim("ab", 15), "a0 15");
   EXPECT_EQ(Claim("b", 40), "a0 50");
   EXPECT_EQ(Claim("bc", 51), "a0 bc51 61");
   EXPECT_EQ(Claim("bc", 51), "a0 bc51 61");
   EXPECT_EQ(Claim("a", 70), "a0 bc51 80");
+}
+
+TEST_F(LabelLeaseTest, ANewerChoiceOfAttributesGetsOneTermAndAnOlderOneNone) {
+  Claim("ab", 5);
+  extras_.set_choice_ms(2);
+  EXPECT_EQ(Claim("c", 15), "ab0 15");
+  EXPECT_EQ(Claim("c", 20), "ab0 c20 30");
+  EXPECT_EQ(Claim("d", 40), "ab0 c20 50");
+  extras_.set_choice_ms(1);
+  EXPECT_EQ(Claim("ab", 60), "ab0 c20 70");
+}
+
+TEST_F(LabelLeaseTest, RestoredTermsComeBackInAnyOrder) {
+  extras_.set_restored_from_ns(20);
+  Claim("bc", 30);
+  extras_.set_restored_from_ns(0);
+  EXPECT_EQ(Claim("a", 10), "a0 bc20 40");
+  EXPECT_EQ(Claim("d", 10), "a0 bc20 40");
+  extras_.Clear();
+  EXPECT_EQ(Claim("bcd", 40), "a0 bc20 40");
+  EXPECT_EQ(Claim("de", 41), "a0 bc20 51");
+}
+
+TEST_F(LabelLeaseTest, ALeaseKeepsOnlyItsNewestTerms) {
+  for (uint64_t from = 1; from < 100; ++from) {
+    extras_.set_restored_from_ns(from);
+    Claim("a", from);
+  }
+  const storage::v1::LabelLease lease = ClaimAll({1}, "a", 1).leases(0);
+  EXPECT_EQ(lease.terms_size(), 64);
+  EXPECT_EQ(lease.terms(0).from_ns(), 36);
 }
 
 TEST_F(LabelLeaseTest, ANewLeaseLeavesThePastOfAnOldStreamAlone) {

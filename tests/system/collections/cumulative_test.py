@@ -2,6 +2,7 @@
 """Sends OTLP as OpenTelemetry's defaults do, and checks that each value counts once [C-24]."""
 
 import bisect
+import itertools
 import json
 import math
 import pathlib
@@ -13,7 +14,7 @@ from tests.harness.waiting import until
 from tests.system.collections import cluster as collections
 
 EXPORT = "opentelemetry.proto.collector.metrics.v1.MetricsService/Export"
-CUMULATIVE = 2
+DELTA, CUMULATIVE = 1, 2
 HOUR = 3600
 ALL_NEW = {"rasputin.count_first_totals": "true"}
 INSTANCE = {"service.instance.id": "7"}
@@ -363,18 +364,53 @@ class CumulativeTest(collections.ClusterCase):
             self.send(part)
         until(lambda: self.refusals(2, "metrics-doubled"), "the advice")
 
-    def test_a_restored_stream_does_not_go_on_in_a_series_that_it_has_left(self):
+    def restore(self):
+        """Goes on in a restored copy."""
+        folder = pathlib.Path(self.cluster.folder, self.name)
+        self.cluster.rasputin("backup", folder, "--collection", self.name)
+        self.name += "-copy"
+        self.cluster.rasputin("restore", folder, "--into", self.name)
+
+    def test_a_restored_instance_goes_on_in_its_series_whatever_labels_it_comes_with(self):
         self.create()
         start = int(time.time()) - 2 * HOUR
-        sender = {**INSTANCE, "service.name": "shop"}
-        for minute, host in (1, ""), (10, "b"), (20, "b"), (21, ""), (22, ""):
-            if minute == 21:
-                folder = pathlib.Path(self.cluster.folder, self.name)
-                self.cluster.rasputin("backup", folder, "--collection", self.name)
-                self.name += "-copy"
-                self.cluster.rasputin("restore", folder, "--into", self.name)
+        sender = {**INSTANCE, **ALL_NEW, "service.name": "shop"}
+        for part in ((1, ""), (2, "")), ((3, ""), (10, "b"), (20, "c")), ((2, "d"), (15, "d")), ():
+            for minute, host in part:
+                self.send(self.counter(start, [start + 60 * minute], {**sender, "host.name": host}))
+            self.restore()
+        for minute, host in (5, "c"), (21, ""), (22, "c"):
             self.send(self.counter(start, [start + 60 * minute], {**sender, "host.name": host}))
-        self.assertEqual(self.counted(), 60 * 21)  # The first point in the copy is a baseline.
+        self.assertEqual(self.by_label("host.name"), {"": 600, "b": 720})
+
+    def test_an_instance_follows_each_choice_of_attributes_and_repeats_nothing(self):
+        self.create()
+        start = int(time.time()) - 3 * HOUR
+
+        def send(*minutes):
+            for minute in minutes:
+                self.send(self.counter(start, [start + 60 * minute], {
+                    **INSTANCE, **ALL_NEW, "host.name": str(minute % 2), "team": "a"}))
+
+        def choose(attributes, team):
+            self.cluster.rasputin("collection", "update", self.name, "--resource-attributes",
+                                  attributes)
+            probes = (f"probe{team}{number}" for number in itertools.count())
+
+            def has_team():
+                metric = next(probes)
+                probe = self.total(start, start + 60, 1, {"team": "a"}, metric)
+                probe["scope_metrics"][0]["metrics"][0]["sum"]["aggregation_temporality"] = DELTA
+                self.send(probe)
+                return self.points(metric, group_by=["team"])[0].labels.get("team", "") == team
+            until(has_team, "the new choice")
+
+        send(2, 3, 10)
+        choose("service.name,team", "a")
+        send(2, 3, 11, 60, 61)
+        choose("default", "")
+        send(3, 11, 61, 120, 121, 62, 30, 122)
+        self.assertEqual(self.by_label("team"), {"": 60 * 62, "a": 60 * 60})
 
     def test_doctor_names_the_attribute_of_gateways_that_send_to_different_nodes(self):
         self.cluster.restart(range(3))  # The sample of senders then has room.

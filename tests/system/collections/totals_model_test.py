@@ -221,6 +221,8 @@ class TotalsModelTest(ClusterCase):
         for number, exports in enumerate(rounds):
             if number == ROUNDS // 2:
                 self.roll_up("10s:10s:1,2m:0:1,20m:0:2", 1)
+            if number in (2, ROUNDS // 3, ROUNDS // 2 + 1):
+                self.restore()
             for kind in KINDS:
                 self.send(exports, kind, node=draw.randrange(len(self.cluster.callers)))
 

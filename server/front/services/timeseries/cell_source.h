@@ -56,8 +56,8 @@ struct StartedPoint {
   uint64_t family = 0;    // A hash of its resource, its metric and that start.
   uint64_t resource = 0;  // A hash of all attributes.
   Proof proof = Proof::kFamily;
-  uint64_t declared = 0;  // If its sender has an instance id, a hash of its stream and its metric.
-  uint64_t labels = 0;    // A hash of the resource's labels.
+  uint64_t lease = 0;   // It has a lease of labels if its sender has an instance id.
+  uint64_t labels = 0;  // A hash of the resource's labels.
   uint64_t age_ms = 0;
 };
 

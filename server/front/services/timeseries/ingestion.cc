@@ -175,8 +175,8 @@ class Ingestion::Job {
   }
 
   Task<bool> FollowLeases(CellPortion* portion) {
-    const RangeAnswer led = co_await owner_->leases_.Lead(collection_.id(), Target(), portion,
-                                                          owner_->now(), deadline_);
+    const RangeAnswer led =
+        co_await owner_->leases_.Lead(&collection_, portion, owner_->now(), deadline_);
     if (!led.ok()) Fail(led);
     co_return led.ok();
   }
@@ -345,6 +345,17 @@ Task<> Ingestion::Ingest(OpenCall call, std::unique_ptr<CellSource> source) {
   Job job(this, call, std::move(source));
   call.request.Clear();
   co_await job.Run();
+}
+
+Task<RangeAnswer> Ingestion::RestoreLeases(uint64_t collection, std::vector<LeasedPoint> points,
+                                           absl::Span<const storage::v1::RecordedCell> cells,
+                                           Instant deadline) {
+  if (version_->in_force() < range::kDeclaredStreamsVersion) {
+    co_return RefusedAnswer(range::Outcome::kFailedPrecondition,
+                            "these cells need cluster version 16: finish the upgrade of the "
+                            "cluster; not executed");
+  }
+  co_return co_await leases_.Restore(collection, std::move(points), cells, deadline);
 }
 
 std::vector<inspection::v1::RefusedMetrics> Ingestion::ListRefusals(const ClockReading& now) const {

@@ -42,6 +42,10 @@ class Ingestion : public FrontPart {
   // Serves and finishes a call whose request is that of server/front/ports/otlp_envelope.h. If the
   // client goes, no further portion begins, but those under way are delivered and tallied.
   void Start(OpenCall call, std::unique_ptr<CellSource> source);
+  // Lets the streams of these points go on in the series that their backup has them in [C-66].
+  Task<RangeAnswer> RestoreLeases(uint64_t collection, std::vector<LeasedPoint> points,
+                                  absl::Span<const storage::v1::RecordedCell> cells,
+                                  Instant deadline);
 
   std::vector<inspection::v1::RefusedMetrics> ListRefusals(const ClockReading& now) const;
   const BypassTally& bypasses() const { return bypasses_; }

@@ -13,14 +13,19 @@
 
 #include "absl/strings/cord.h"
 #include "absl/types/span.h"
+#include "api/timeseries/series.h"
 #include "kv/timeseries/label_lease.h"
 #include "kv/timeseries/levels.h"
-#include "server/front/calls/items.h"
+#include "kv/timeseries/point_chain.h"
+#include "kv/timeseries/running_total.h"
 #include "server/front/services/timeseries/otlp_labels.h"
 
 namespace rasputin::server {
 namespace {
 
+using storage::v1::ClaimLabelsCommand;
+using storage::v1::ClaimLabelsResult;
+using storage::v1::LabelClaim;
 using storage::v1::LabelLease;
 using storage::v1::RecordedCell;
 
@@ -34,9 +39,38 @@ uint64_t TimeNsOf(const RecordedCell& cell) {
   return cell.time_ms() * kLeaseNsPerMs + cell.nanoseconds();
 }
 
-void LeadPoint(const LabelLease* lease, const StartedPoint& point, CellPortion* portion) {
-  if (lease == nullptr) return;
+// The mark of a superseded point keeps the stream from going on there, should the lease be lost.
+void NameTerm(uint64_t from_ns, bool is_superseded, RecordedCell* cell) {
+  storage::v1::RunningTotal mark;
+  mark.set_term_from_ns(from_ns);
+  mark.set_is_superseded(is_superseded);
+  CHECK(mark.AppendToString(cell->mutable_total()));
+}
+
+}  // namespace
+
+uint64_t LeaseOfStream(uint64_t stream, absl::string_view metric) {
+  return MixIntoHash(stream, metric) | 1;
+}
+
+void ListLeasedPoints(absl::string_view metric, const api::Histogram& histogram, size_t cell,
+                      std::vector<LeasedPoint>* points) {
+  std::vector<api::LastPoint> newest = histogram.last_points();
+  CHECK(kv::ListNewestPoints(histogram.points(), &newest));
+  storage::v1::RunningTotal total;
+  for (const api::LastPoint& one : newest) {
+    if (!kv::DecodeTotal(one.state, &total) || !total.has_term_from_ns()) continue;
+    points->push_back({LeaseOfStream(one.stream, metric), total.term_from_ns(), one.time_ns, cell});
+  }
+}
+
+size_t LabelLeases::Known::Bytes() const {
+  return 2 * sizeof(Known) + (lease == nullptr ? 0 : 256 + lease->ByteSizeLong());
+}
+
+void LabelLeases::Known::Lead(const StartedPoint& point, CellPortion* portion) const {
   RecordedCell& cell = portion->cells[point.cell];
+  if (lease == nullptr) return NameTerm(from_ns, /*is_superseded=*/false, &cell);
   const uint64_t time_ns = TimeNsOf(cell);
   const auto& terms = lease->terms();
   // The first point of a later term is also the last one of the term before.
@@ -50,75 +84,105 @@ void LeadPoint(const LabelLease* lease, const StartedPoint& point, CellPortion* 
   }
   cell.set_series(term.series());
   if (&term != &terms[0]) cell.set_may_be_counted(true);
-  if (next == terms.end() || next->from_ns() != time_ns) return;
-  RecordedCell& baseline = portion->successors.emplace_back(cell);
-  baseline.set_place(static_cast<uint32_t>(point.cell));
-  baseline.set_series(next->series());
-  baseline.set_is_gauge(true);
-  // Should the lease be lost, the mark keeps the stream from going on in the old series.
-  storage::v1::RunningTotal mark;
-  mark.set_is_superseded(true);
-  CHECK(mark.AppendToString(cell.mutable_total()));
+  const bool ends_term = next != terms.end() && next->from_ns() == time_ns;
+  if (ends_term) {
+    RecordedCell& baseline = portion->successors.emplace_back(cell);
+    baseline.set_place(static_cast<uint32_t>(point.cell));
+    baseline.set_series(next->series());
+    baseline.set_is_gauge(true);
+    NameTerm(time_ns, /*is_superseded=*/false, &baseline);
+  }
+  NameTerm(term.from_ns(), ends_term, &cell);
 }
 
-}  // namespace
-
-size_t LabelLeases::Known::Bytes() const {
-  return 2 * sizeof(Known) + (lease == nullptr ? 0 : 256 + lease->ByteSizeLong());
-}
-
-Task<RangeAnswer> LabelLeases::Lead(uint64_t collection, uint64_t target, CellPortion* portion,
+Task<RangeAnswer> LabelLeases::Lead(const Items::Collection* collection, CellPortion* portion,
                                     ClockReading now, Instant deadline) {
   if (now.boot >= forgets_at_) ForgetOld(now.boot);
   // Ranges refuse later points, whose lease would outlast all others.
   const uint64_t latest_ms = now.wall_us / 1000 + 2 * kv::kCellAheadMaxMs;
-  std::vector<Due> due;
+  std::vector<const StartedPoint*> due;
   for (const StartedPoint& point : portion->started) {
     const RecordedCell& cell = portion->cells[point.cell];
-    if (point.declared == 0 || cell.time_ms() > latest_ms) continue;
-    const Due one{MixIntoHash(point.declared, target), TimeNsOf(cell), &point};
-    const auto found = known_.find(one.lease);
-    if (found != known_.end() && one.time_ns <= found->second.until_ns &&
+    if (point.lease == 0 || cell.time_ms() > latest_ms) continue;
+    const auto found = known_.find(MixIntoHash(point.lease, collection->id()));
+    if (found != known_.end() && TimeNsOf(cell) <= found->second.until_ns &&
         (found->second.lease != nullptr || found->second.labels == point.labels)) {
-      LeadPoint(found->second.lease.get(), point, portion);
+      found->second.Lead(point, portion);
     } else {
-      due.push_back(one);
+      due.push_back(&point);
     }
   }
-  std::stable_sort(due.begin(), due.end(), [](const Due& a, const Due& b) {
-    return std::tie(a.lease, a.time_ns) < std::tie(b.lease, b.time_ns);
+  std::ranges::stable_sort(due, {}, [portion](const StartedPoint* point) {
+    return std::pair(point->lease, TimeNsOf(portion->cells[point->cell]));
   });
-  for (absl::Span<const Due> rest = due; !rest.empty();) {
-    storage::v1::ClaimLabelsCommand command;
-    for (const Due& one : rest)
-      *command.add_claims() = ClaimOf(one, portion->cells[one.point->cell]);
-    RangeCall call =
-        ItemWrite(kv::Operation::kClaimLabels, collection, kv::LabelLeaseKey(rest[0].lease),
-                  absl::Cord(command.SerializeAsString()), std::nullopt, deadline);
-    call.repeatable = true;
-    auto result = co_await dispatcher_->Ask<storage::v1::ClaimLabelsResult>(std::move(call));
+  for (absl::Span<const StartedPoint* const> rest = due; !rest.empty();) {
+    ClaimLabelsCommand command;
+    for (const StartedPoint* const point : rest) {
+      LabelClaim& claim = *command.add_claims() = ClaimOf(*point, portion->cells[point->cell]);
+      claim.set_choice_ms(collection->options().resource_attributes_changed_ms());
+    }
+    auto result = co_await Claim(collection->id(), &command, deadline);
     if (!result.ok()) co_return static_cast<const RangeAnswer&>(result);
     for (LabelLease& lease : *result->mutable_leases()) {
-      Known known{lease.until_ns(), rest[0].point->labels, nullptr, now.boot};
-      if (!lease.terms().empty()) known.lease = std::make_shared<LabelLease>(std::move(lease));
-      LeadPoint(known.lease.get(), *rest[0].point, portion);
-      Remember(rest[0].lease, known);
+      const StartedPoint& point = *rest[0];
+      Known known{lease.until_ns(), point.labels, lease.terms(0).from_ns(), nullptr, now.boot};
+      if (!lease.terms(0).series().empty())
+        known.lease = std::make_shared<LabelLease>(std::move(lease));
+      known.Lead(point, portion);
+      Remember(MixIntoHash(point.lease, collection->id()), known);
       rest.remove_prefix(1);
     }
   }
   co_return RangeAnswer();
 }
 
+Task<RangeAnswer> LabelLeases::Restore(uint64_t collection, std::vector<LeasedPoint> points,
+                                       absl::Span<const RecordedCell> cells, Instant deadline) {
+  // Only the newest point of each term matters.
+  std::ranges::stable_sort(points, [](const LeasedPoint& a, const LeasedPoint& b) {
+    return std::tie(a.lease, a.term_from_ns, b.time_ns) <
+           std::tie(b.lease, b.term_from_ns, a.time_ns);
+  });
+  const auto term_of = [](const LeasedPoint& one) {
+    return std::pair(one.lease, one.term_from_ns);
+  };
+  points.erase(std::ranges::unique(points, {}, term_of).begin(), points.end());
+  for (absl::Span<const LeasedPoint> rest = points; !rest.empty();) {
+    ClaimLabelsCommand command;
+    for (const LeasedPoint& point : rest.subspan(0, api::kRecordCellsMax)) {
+      LabelClaim& claim = *command.add_claims();
+      claim.set_lease(point.lease);
+      claim.set_series(cells[point.cell].series());
+      claim.set_until_ns(point.time_ns);
+      claim.set_restored_from_ns(point.term_from_ns);
+    }
+    const auto result = co_await Claim(collection, &command, deadline);
+    if (!result.ok()) co_return static_cast<const RangeAnswer&>(result);
+    rest.remove_prefix(result->leases_size());
+  }
+  co_return RangeAnswer();
+}
+
+Task<AnswerOr<ClaimLabelsResult>> LabelLeases::Claim(uint64_t collection,
+                                                     const ClaimLabelsCommand* command,
+                                                     Instant deadline) {
+  RangeCall call = ItemWrite(kv::Operation::kClaimLabels, collection,
+                             kv::LabelLeaseKey(command->claims(0).lease()),
+                             absl::Cord(command->SerializeAsString()), std::nullopt, deadline);
+  call.repeatable = true;
+  co_return co_await dispatcher_->Ask<ClaimLabelsResult>(std::move(call));
+}
+
 // A Collector often learns of a new pod late, so a young stream may soon get further labels.
-storage::v1::LabelClaim LabelLeases::ClaimOf(const Due& due, const RecordedCell& cell) const {
+LabelClaim LabelLeases::ClaimOf(const StartedPoint& point, const RecordedCell& cell) const {
   const uint64_t longest_ms = options_->timeseries.label_lease_ms;
   const uint64_t length_ms =
-      std::clamp(due.point->age_ms, longest_ms / kLongestOverShortestLease, longest_ms);
-  storage::v1::LabelClaim claim;
-  claim.set_lease(due.lease);
+      std::clamp(point.age_ms, longest_ms / kLongestOverShortestLease, longest_ms);
+  LabelClaim claim;
+  claim.set_lease(point.lease);
   claim.set_series(cell.series());
-  claim.set_time_ns(due.time_ns);
-  claim.set_until_ns(due.time_ns + length_ms * kLeaseNsPerMs);
+  claim.set_time_ns(TimeNsOf(cell));
+  claim.set_until_ns(claim.time_ns() + length_ms * kLeaseNsPerMs);
   claim.set_may_have_past(cell.may_be_counted());
   return claim;
 }

@@ -2,7 +2,8 @@
 //
 // Such a stream stays the same when gateways give it differing labels, but no range can join two
 // series. So the cluster leases it to one of them. This class claims the leases, remembers them,
-// and leads each point to the series of its term. It is not thread-safe.
+// and leads each point to the series of its term. Each point names its term, so the cells of a
+// backup are enough to restore the leases. The class is not thread-safe.
 
 #ifndef RASPUTIN_SERVER_FRONT_SERVICES_TIMESERIES_LABEL_LEASES_H_
 #define RASPUTIN_SERVER_FRONT_SERVICES_TIMESERIES_LABEL_LEASES_H_
@@ -11,42 +12,63 @@
 #include <cstdint>
 #include <memory>
 #include <unordered_map>
+#include <vector>
 
+#include "absl/strings/string_view.h"
+#include "absl/types/span.h"
+#include "api/timeseries/histogram.h"
 #include "rasputin/storage/v1/timeseries.pb.h"
+#include "server/front/calls/items.h"
 #include "server/front/routing/dispatcher.h"
 #include "server/front/services/timeseries/cell_source.h"
 
 namespace rasputin::server {
+
+uint64_t LeaseOfStream(uint64_t stream, absl::string_view metric);
+
+// The newest point that a cell of a backup has of a stream with a lease.
+struct LeasedPoint {
+  uint64_t lease = 0;
+  uint64_t term_from_ns = 0;
+  uint64_t time_ns = 0;
+  size_t cell = 0;
+};
+
+// The points of `histogram` must be sound.
+void ListLeasedPoints(absl::string_view metric, const api::Histogram& histogram, size_t cell,
+                      std::vector<LeasedPoint>* points);
 
 class LabelLeases {
  public:
   LabelLeases(const FrontOptions* options, Dispatcher* dispatcher)
       : options_(options), dispatcher_(dispatcher) {}
 
-  // Changes the cells of a portion that StreamBirths has judged, and adds their successors. Each
-  // `target` has series of its own. It waits only if a lease is unknown or over.
-  Task<RangeAnswer> Lead(uint64_t collection, uint64_t target, CellPortion* portion,
+  // Changes the cells of a portion that StreamBirths has judged, and adds their successors. It
+  // waits only if a lease is unknown or over.
+  Task<RangeAnswer> Lead(const Items::Collection* collection, CellPortion* portion,
                          ClockReading now, Instant deadline);
+  // Gives the leases the terms of these points, which lie in `cells`.
+  Task<RangeAnswer> Restore(uint64_t collection, std::vector<LeasedPoint> points,
+                            absl::Span<const storage::v1::RecordedCell> cells, Instant deadline);
 
  private:
   struct Known {
     size_t Bytes() const;
+    void Lead(const StartedPoint& point, CellPortion* portion) const;
 
     uint64_t until_ns = 0;
-    uint64_t labels = 0;  // It was claimed with these.
+    uint64_t labels = 0;   // It was claimed with these.
+    uint64_t from_ns = 0;  // The beginning of its first term.
     // This is null if the series of those labels has always had the stream.
     std::shared_ptr<const storage::v1::LabelLease> lease;
     Instant claimed_at;
   };
 
-  // A point without a known lease.
-  struct Due {
-    uint64_t lease = 0;
-    uint64_t time_ns = 0;
-    const StartedPoint* point = nullptr;
-  };
-
-  storage::v1::LabelClaim ClaimOf(const Due& due, const storage::v1::RecordedCell& cell) const;
+  // The range answers as many of the first claims as it can.
+  Task<AnswerOr<storage::v1::ClaimLabelsResult>> Claim(
+      uint64_t collection, const storage::v1::ClaimLabelsCommand* command, Instant deadline);
+  storage::v1::LabelClaim ClaimOf(const StartedPoint& point,
+                                  const storage::v1::RecordedCell& cell) const;
   void Remember(uint64_t key, const Known& known);
   void ForgetOld(Instant now);
 

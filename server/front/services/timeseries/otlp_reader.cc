@@ -27,6 +27,7 @@
 #include "kv/timeseries/series_end.h"
 #include "otlp/otlp.pb.h"
 #include "server/front/calls/call_status.h"
+#include "server/front/services/timeseries/label_leases.h"
 
 namespace rasputin::server {
 namespace {
@@ -254,7 +255,7 @@ absl::Status OtlpReader::MakeCumulative(const PointList& list, storage::v1::Reco
   // [C-57] Without this field, a fill could not tell that an old stream has been counted again.
   point_.total.set_counts_first_total(resource_.counts_first_totals);
   CHECK(point_.total.SerializeToString(cell->mutable_total()));
-  constexpr size_t kAddedBytes = 24;  // `guest`, `born_after_ms` and `lineage` may be added.
+  constexpr size_t kAddedBytes = 24;  // The node adds `born_after_ms`, and a term or a lineage.
   if (cell->total().size() + kAddedBytes > api::kLastPointStateBytesMax) {
     return absl::InvalidArgumentError(
         "the buckets of a cumulative point exceed 32 KiB: give its histogram at most 1,000");
@@ -304,7 +305,7 @@ void OtlpReader::NoteStart(const PointList& list, size_t cell, CellPortion* port
     point.proof = StartedPoint::Proof::kResource;
   }
   if (IsOfInstance()) {
-    point.declared = MixIntoHash(portion->cells[cell].stream(), list.name) | 1;
+    point.lease = LeaseOfStream(portion->cells[cell].stream(), list.name);
     point.labels = resource_.labels_hash;
     point.age_ms =
         (point_.time_ns - std::min(point_.time_ns, point_.start_ns)) / kPointNanosecondsPerMs;

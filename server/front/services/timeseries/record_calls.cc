@@ -112,6 +112,11 @@ Task<CallResult> RecordCalls::Record(OpenCall call) {
         co_await MindSamples(&*collection, record->keeps_samples, &shipment, call.deadline);
     if (!ready.ok()) co_return ToCallResult(ready, *router_);
   }
+  if (!record->leased.empty()) {
+    const RangeAnswer leased = co_await ingestion_->RestoreLeases(
+        collection->id(), std::move(record->leased), shipment.cells, call.deadline);
+    if (!leased.ok()) co_return ToCallResult(leased, *router_);
+  }
   const Delivered delivered = co_await Shield(
       &tasks_, sender_->Deliver(std::move(*collection), std::move(shipment), call.deadline));
   if (!delivered.response.ok()) co_return ToCallResult(delivered.response, *router_);

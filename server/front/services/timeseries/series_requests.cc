@@ -128,6 +128,7 @@ absl::StatusOr<ParsedRecord> ParseRecord(absl::Cord request) {
     recorded.set_histogram(histogram.Encode());
     record.has_packed |= histogram.is_packed();
     record.has_points |= !histogram.points().empty();
+    if (record.replace) ListLeasedPoints(cell.metric(), histogram, place, &record.leased);
     record.buckets_joined.push_back(histogram.summary().buckets_joined);
   }
   return record;

@@ -18,6 +18,7 @@
 #include "rasputin/timeseries/v1/timeseries.pb.h"
 #include "rasputin/type/v1/collection.pb.h"
 #include "rasputin/type/v1/request.pb.h"
+#include "server/front/services/timeseries/label_leases.h"
 
 namespace rasputin::server {
 
@@ -34,6 +35,7 @@ struct ParsedRecord {
   RecordedCells cells;
   std::vector<uint32_t> buckets_joined;  // It has one number for each cell.
   std::vector<AddedSamples> added;       // So has this.
+  std::vector<LeasedPoint> leased;
   std::optional<type::v1::RequestId> request_id;
   bool wants_quorum = false;
   bool replace = false;
