@@ -43,8 +43,8 @@ size_t CountLabelsOf(absl::string_view series) {
 // Gateways that give as many labels, or fewer, must not pull a stream to and fro.
 bool HasBetterLabels(const LabelClaim& claim, const LabelLease& lease) {
   const std::string& series = lease.terms().rbegin()->series();
-  if (claim.choice_ms() != lease.choice_ms())
-    return claim.choice_ms() > lease.choice_ms() && claim.series() != series;
+  if (claim.choice() != lease.choice())
+    return claim.choice() > lease.choice() && claim.series() != series;
   return CountLabelsOf(claim.series()) > CountLabelsOf(series);
 }
 
@@ -55,24 +55,24 @@ bool GrantLabels(const LabelClaim& claim, LabelLease* lease) {
   if (is_new || HasBetterLabels(claim, *lease)) {
     LabelLease::Term* const term = lease->add_terms();
     term->set_series(claim.series());
+    term->set_has_own_chain(!is_new);
     if (!is_new || claim.may_have_past()) term->set_from_ns(claim.time_ns());
   }
   lease->set_until_ns(claim.until_ns());
-  lease->set_choice_ms(std::max(lease->choice_ms(), claim.choice_ms()));
+  lease->set_choice(std::max(lease->choice(), claim.choice()));
   return true;
 }
 
 // Of two terms with one beginning, that of the newest point holds.
 bool RestoreTerm(const LabelClaim& claim, LabelLease* lease) {
   auto& terms = *lease->mutable_terms();
-  const auto found = std::ranges::find(terms, claim.restored_from_ns(), &LabelLease::Term::from_ns);
+  const uint64_t from_ns = claim.restored().from_ns();
+  const auto found = std::ranges::find(terms, from_ns, &LabelLease::Term::from_ns);
   if (found != terms.end() && claim.until_ns() <= lease->until_ns()) return false;
-  LabelLease::Term& term = found != terms.end() ? *found : *terms.Add();
-  term.set_from_ns(claim.restored_from_ns());
-  term.set_series(claim.series());
+  (found != terms.end() ? *found : *terms.Add()) = claim.restored();
   std::sort(terms.pointer_begin(), terms.pointer_end(),
             [](const auto* a, const auto* b) { return a->from_ns() < b->from_ns(); });
-  lease->set_until_ns(std::max({lease->until_ns(), claim.until_ns(), claim.restored_from_ns()}));
+  lease->set_until_ns(std::max({lease->until_ns(), claim.until_ns(), from_ns}));
   return true;
 }
 
@@ -141,13 +141,14 @@ absl::StatusOr<Outcome> ApplyClaimLabels(const RangeScope& scope, const Command&
     if (absl::Status status = LoadLabelLease(scope, key, *batch, &lease); !status.ok())
       return status;
     const bool is_new = lease.terms().empty();
-    if (claim.has_restored_from_ns() ? RestoreTerm(claim, &lease) : GrantLabels(claim, &lease)) {
+    if (claim.has_restored() ? RestoreTerm(claim, &lease) : GrantLabels(claim, &lease)) {
       if (lease.terms_size() > kLabelTermsMax) lease.mutable_terms()->DeleteSubrange(0, 1);
       PutHiddenRow(scope, key, command.version, lease.SerializeAsString(), batch);
     }
     if (is_new) created.push_back(std::move(key));
-    if (lease.terms_size() == 1 && lease.terms(0).series() == claim.series())
-      lease.mutable_terms(0)->clear_series();
+    LabelLease::Term& first = *lease.mutable_terms(0);
+    if (lease.terms_size() == 1 && !first.has_own_chain() && first.series() == claim.series())
+      first.clear_series();
     bytes += lease.ByteSizeLong();
   }
   // For each new row two others are looked at, so at most about half of all rows are idle.

@@ -37,6 +37,8 @@ class LabelLeaseTest : public testing::Test {
       claim.set_until_ns(time + 10);
       claim.set_may_have_past(may_have_past);
       claim.MergeFrom(extras_);
+      if (claim.has_restored())
+        claim.mutable_restored()->mutable_series()->swap(*claim.mutable_series());
     }
     Command command;
     command.version = now_ms_ << 16;
@@ -80,28 +82,30 @@ TEST_F(LabelLeaseTest, OnlyFurtherLabelsGetATermAndOnlyAfterTheEnd) {
 
 TEST_F(LabelLeaseTest, ANewerChoiceOfAttributesGetsOneTermAndAnOlderOneNone) {
   Claim("ab", 5);
-  extras_.set_choice_ms(2);
+  extras_.set_choice(2);
   EXPECT_EQ(Claim("c", 15), "ab0 15");
   EXPECT_EQ(Claim("c", 20), "ab0 c20 30");
   EXPECT_EQ(Claim("d", 40), "ab0 c20 50");
-  extras_.set_choice_ms(1);
+  extras_.set_choice(1);
   EXPECT_EQ(Claim("ab", 60), "ab0 c20 70");
 }
 
 TEST_F(LabelLeaseTest, RestoredTermsComeBackInAnyOrder) {
-  extras_.set_restored_from_ns(20);
+  extras_.mutable_restored()->set_from_ns(20);
   Claim("bc", 30);
-  extras_.set_restored_from_ns(0);
+  extras_.mutable_restored()->set_from_ns(0);
   EXPECT_EQ(Claim("a", 10), "a0 bc20 40");
   EXPECT_EQ(Claim("d", 10), "a0 bc20 40");
   extras_.Clear();
   EXPECT_EQ(Claim("bcd", 40), "a0 bc20 40");
-  EXPECT_EQ(Claim("de", 41), "a0 bc20 51");
+  extras_.set_choice(1);
+  EXPECT_EQ(Claim("d", 41), "a0 bc20 d41 51");
+  EXPECT_EQ(Claim("e", 52), "a0 bc20 d41 62");
 }
 
 TEST_F(LabelLeaseTest, ALeaseKeepsOnlyItsNewestTerms) {
   for (uint64_t from = 1; from < 100; ++from) {
-    extras_.set_restored_from_ns(from);
+    extras_.mutable_restored()->set_from_ns(from);
     Claim("a", from);
   }
   const storage::v1::LabelLease lease = ClaimAll({1}, "a", 1).leases(0);

@@ -133,7 +133,7 @@ bool IsStep(const RunningTotal& before, const RunningTotal& total) {
          total.counts_first_total() == before.counts_first_total() &&
          total.born_after_ms() == before.born_after_ms() &&
          total.has_term_from_ns() == before.has_term_from_ns() &&
-         total.term_from_ns() == before.term_from_ns() &&
+         total.term_from_ns() == before.term_from_ns() && total.lease() == before.lease() &&
          total.is_native_layout() == before.is_native_layout() &&
          total.native() == before.native() && std::ranges::equal(total.bounds(), before.bounds()) &&
          HasNotFallen(before.counts(), total.counts()) &&

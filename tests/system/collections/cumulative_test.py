@@ -371,7 +371,7 @@ class CumulativeTest(collections.ClusterCase):
         self.name += "-copy"
         self.cluster.rasputin("restore", folder, "--into", self.name)
 
-    def test_a_restored_instance_goes_on_in_its_series_whatever_labels_it_comes_with(self):
+    def test_a_restored_instance_counts_once_whatever_labels_it_comes_with(self):
         self.create()
         start = int(time.time()) - 2 * HOUR
         sender = {**INSTANCE, **ALL_NEW, "service.name": "shop"}
@@ -381,7 +381,7 @@ class CumulativeTest(collections.ClusterCase):
             self.restore()
         for minute, host in (5, "c"), (21, ""), (22, "c"):
             self.send(self.counter(start, [start + 60 * minute], {**sender, "host.name": host}))
-        self.assertEqual(self.by_label("host.name"), {"": 600, "b": 720})
+        self.assertEqual(self.by_label("host.name"), {"": 660, "b": 660})
 
     def test_an_instance_follows_each_choice_of_attributes_and_repeats_nothing(self):
         self.create()
@@ -409,7 +409,9 @@ class CumulativeTest(collections.ClusterCase):
         choose("service.name,team", "a")
         send(2, 3, 11, 60, 61)
         choose("default", "")
-        send(3, 11, 61, 120, 121, 62, 30, 122)
+        self.send(self.counter(start, [start + 60 * 120, start + 60 * 121],
+                               {**INSTANCE, **ALL_NEW, "host.name": "0", "team": "a"}))
+        send(3, 11, 61, 62, 30, 122)
         self.assertEqual(self.by_label("team"), {"": 60 * 62, "a": 60 * 60})
 
     def test_doctor_names_the_attribute_of_gateways_that_send_to_different_nodes(self):

@@ -350,11 +350,8 @@ Task<> Ingestion::Ingest(OpenCall call, std::unique_ptr<CellSource> source) {
 Task<RangeAnswer> Ingestion::RestoreLeases(uint64_t collection, std::vector<LeasedPoint> points,
                                            absl::Span<const storage::v1::RecordedCell> cells,
                                            Instant deadline) {
-  if (version_->in_force() < range::kDeclaredStreamsVersion) {
-    co_return RefusedAnswer(range::Outcome::kFailedPrecondition,
-                            "these cells need cluster version 16: finish the upgrade of the "
-                            "cluster; not executed");
-  }
+  const RangeAnswer allowed = co_await version_->Require(range::kDeclaredStreamsVersion, deadline);
+  if (!allowed.ok()) co_return allowed;
   co_return co_await leases_.Restore(collection, std::move(points), cells, deadline);
 }
 

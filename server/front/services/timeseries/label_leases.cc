@@ -28,6 +28,7 @@ using storage::v1::ClaimLabelsResult;
 using storage::v1::LabelClaim;
 using storage::v1::LabelLease;
 using storage::v1::RecordedCell;
+using storage::v1::RunningTotal;
 
 // Further leases are not remembered, so each export claims them.
 constexpr size_t kKnownLeasesBytesMax = 64 << 20;
@@ -39,12 +40,21 @@ uint64_t TimeNsOf(const RecordedCell& cell) {
   return cell.time_ms() * kLeaseNsPerMs + cell.nanoseconds();
 }
 
-// The mark of a superseded point keeps the stream from going on there, should the lease be lost.
-void NameTerm(uint64_t from_ns, bool is_superseded, RecordedCell* cell) {
-  storage::v1::RunningTotal mark;
-  mark.set_term_from_ns(from_ns);
-  mark.set_is_superseded(is_superseded);
-  CHECK(mark.AppendToString(cell->mutable_total()));
+void AddToTotal(const RunningTotal& fields, RecordedCell* cell) {
+  CHECK(fields.AppendToString(cell->mutable_total()));
+}
+
+void MoveToTerm(uint64_t lease, const LabelLease::Term& term, RecordedCell* cell) {
+  cell->set_series(term.series());
+  RunningTotal mark;
+  mark.set_term_from_ns(term.from_ns());
+  if (term.has_own_chain()) {
+    mark.set_lease(lease);
+    cell->set_stream(MixIntoHash(lease, term.from_ns()) | 1);
+    cell->clear_former_stream();
+    cell->set_may_be_counted(true);
+  }
+  AddToTotal(mark, cell);
 }
 
 }  // namespace
@@ -57,10 +67,12 @@ void ListLeasedPoints(absl::string_view metric, const api::Histogram& histogram,
                       std::vector<LeasedPoint>* points) {
   std::vector<api::LastPoint> newest = histogram.last_points();
   CHECK(kv::ListNewestPoints(histogram.points(), &newest));
-  storage::v1::RunningTotal total;
+  RunningTotal total;
   for (const api::LastPoint& one : newest) {
     if (!kv::DecodeTotal(one.state, &total) || !total.has_term_from_ns()) continue;
-    points->push_back({LeaseOfStream(one.stream, metric), total.term_from_ns(), one.time_ns, cell});
+    const bool has_own_chain = total.lease() != 0;
+    points->push_back({has_own_chain ? total.lease() : LeaseOfStream(one.stream, metric),
+                       total.term_from_ns(), one.time_ns, cell, has_own_chain});
   }
 }
 
@@ -70,29 +82,31 @@ size_t LabelLeases::Known::Bytes() const {
 
 void LabelLeases::Known::Lead(const StartedPoint& point, CellPortion* portion) const {
   RecordedCell& cell = portion->cells[point.cell];
-  if (lease == nullptr) return NameTerm(from_ns, /*is_superseded=*/false, &cell);
+  RunningTotal mark;
+  if (lease == nullptr) {
+    mark.set_term_from_ns(from_ns);
+    return AddToTotal(mark, &cell);
+  }
   const uint64_t time_ns = TimeNsOf(cell);
   const auto& terms = lease->terms();
   // The first point of a later term is also the last one of the term before.
   const auto next = std::find_if(terms.begin() + 1, terms.end(),
                                  [time_ns](const auto& one) { return one.from_ns() >= time_ns; });
   const LabelLease::Term& term = *(next - 1);
-  if (time_ns < term.from_ns() && cell.series() != term.series()) {
+  if (time_ns < term.from_ns() && (term.has_own_chain() || cell.series() != term.series())) {
     // It may be a repeat from before the lease, and must count in neither series.
     cell.set_is_gauge(true);
     return;
   }
-  cell.set_series(term.series());
-  if (&term != &terms[0]) cell.set_may_be_counted(true);
-  const bool ends_term = next != terms.end() && next->from_ns() == time_ns;
-  if (ends_term) {
+  if (next != terms.end() && next->from_ns() == time_ns) {
     RecordedCell& baseline = portion->successors.emplace_back(cell);
     baseline.set_place(static_cast<uint32_t>(point.cell));
-    baseline.set_series(next->series());
-    baseline.set_is_gauge(true);
-    NameTerm(time_ns, /*is_superseded=*/false, &baseline);
+    MoveToTerm(point.lease, *next, &baseline);
+    // Should the lease be lost, the mark keeps the stream from going on in the old series.
+    mark.set_is_superseded(true);
+    AddToTotal(mark, &cell);
   }
-  NameTerm(term.from_ns(), ends_term, &cell);
+  MoveToTerm(point.lease, term, &cell);
 }
 
 Task<RangeAnswer> LabelLeases::Lead(const Items::Collection* collection, CellPortion* portion,
@@ -119,7 +133,7 @@ Task<RangeAnswer> LabelLeases::Lead(const Items::Collection* collection, CellPor
     ClaimLabelsCommand command;
     for (const StartedPoint* const point : rest) {
       LabelClaim& claim = *command.add_claims() = ClaimOf(*point, portion->cells[point->cell]);
-      claim.set_choice_ms(collection->options().resource_attributes_changed_ms());
+      claim.set_choice(collection->options().resource_attributes_changed_ms() + 1);
     }
     auto result = co_await Claim(collection->id(), &command, deadline);
     if (!result.ok()) co_return static_cast<const RangeAnswer&>(result);
@@ -152,9 +166,11 @@ Task<RangeAnswer> LabelLeases::Restore(uint64_t collection, std::vector<LeasedPo
     for (const LeasedPoint& point : rest.subspan(0, api::kRecordCellsMax)) {
       LabelClaim& claim = *command.add_claims();
       claim.set_lease(point.lease);
-      claim.set_series(cells[point.cell].series());
       claim.set_until_ns(point.time_ns);
-      claim.set_restored_from_ns(point.term_from_ns);
+      LabelLease::Term& term = *claim.mutable_restored();
+      term.set_from_ns(point.term_from_ns);
+      term.set_series(cells[point.cell].series());
+      term.set_has_own_chain(point.has_own_chain);
     }
     const auto result = co_await Claim(collection, &command, deadline);
     if (!result.ok()) co_return static_cast<const RangeAnswer&>(result);

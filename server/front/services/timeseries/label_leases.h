@@ -32,6 +32,7 @@ struct LeasedPoint {
   uint64_t term_from_ns = 0;
   uint64_t time_ns = 0;
   size_t cell = 0;
+  bool has_own_chain = false;
 };
 
 // The points of `histogram` must be sound.

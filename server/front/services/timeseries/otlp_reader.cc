@@ -255,7 +255,7 @@ absl::Status OtlpReader::MakeCumulative(const PointList& list, storage::v1::Reco
   // [C-57] Without this field, a fill could not tell that an old stream has been counted again.
   point_.total.set_counts_first_total(resource_.counts_first_totals);
   CHECK(point_.total.SerializeToString(cell->mutable_total()));
-  constexpr size_t kAddedBytes = 24;  // The node adds `born_after_ms`, and a term or a lineage.
+  constexpr size_t kAddedBytes = 36;  // The node adds `born_after_ms`, and a term or a lineage.
   if (cell->total().size() + kAddedBytes > api::kLastPointStateBytesMax) {
     return absl::InvalidArgumentError(
         "the buckets of a cumulative point exceed 32 KiB: give its histogram at most 1,000");
