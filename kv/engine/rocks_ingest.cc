@@ -24,9 +24,12 @@ namespace {
 // The free space is checked each time this much has been staged.
 constexpr uint64_t kSpaceCheckBytes = 1 << 20;
 // The first files are as large as the engine's tables, so that a purge has room for one [C-35].
-// Later ones are larger, because the ingest opens all at once, even those of a keyspace [E-17].
+// Later ones are larger, because the store waits while the ingest opens and syncs each.
 constexpr size_t kSmallStagedFilesMax = 64;
+constexpr uint64_t kSmallStagedBytesMax = 256 << 20;
 constexpr uint64_t kTablesPerStagedFile = 8;
+// A smaller table opens quickly enough from the disk.
+constexpr uint64_t kCachedTableBytesMin = 32 << 20;
 // The search for a row under a new table gives up after so many deleted ones.
 constexpr uint64_t kOverlapPassesMax = 100'000;
 
@@ -158,6 +161,7 @@ RocksIngest::RocksIngest(const rocksdb::Options& options, std::string prefix,
 
 RocksIngest::~RocksIngest() {
   writer_.reset();
+  cached_.clear();
   // Ingested files have been moved away, so deleting them fails harmlessly.
   for (const std::string& file : files_) options_.env->DeleteFile(file).PermitUncheckedError();
 }
@@ -222,6 +226,13 @@ absl::Status RocksIngest::AddOverlap() {
   return NoteLoss(status, "completing a staged file");
 }
 
+// A failure is left to the ingest, which opens the table again.
+void RocksIngest::CacheLastTable() {
+  if (tables_.back().file_size < kCachedTableBytesMin) return;
+  const ReadWatch watch;
+  if (!cached_.emplace_back(options_).Open(tables_.back().file_path).ok()) cached_.pop_back();
+}
+
 absl::Status RocksIngest::NoteLoss(const rocksdb::Status& status, absl::string_view what) {
   if (status.ok()) return absl::OkStatus();
   absl::Status converted = ToIngestStatus(status, what);
@@ -239,7 +250,9 @@ absl::Status RocksIngest::Put(absl::string_view key, absl::string_view value) {
     if (!status.ok()) return status;
   }
   CHECK(absl::string_view(spans_[spans_begun_ - 1].begin) <= key) << "a key outside of the spans";
-  const uint64_t tables = files_.size() <= kSmallStagedFilesMax ? 1 : kTablesPerStagedFile;
+  const bool is_small = files_.size() <= kSmallStagedFilesMax &&
+                        files_.size() * options_.target_file_size_base <= kSmallStagedBytesMax;
+  const uint64_t tables = is_small ? 1 : kTablesPerStagedFile;
   if (kRocksDbIngestsSeveralTables && file_begin_ < previous &&
       writer_->FileSize() >= tables * options_.target_file_size_base) {
     // CompactFiles takes along each neighbour that shares a bound, so the files share none. The
@@ -247,6 +260,7 @@ absl::Status RocksIngest::Put(absl::string_view key, absl::string_view value) {
     absl::Status status = CloseFile(previous);
     if (status.ok()) status = OpenFile(previous + '\0');
     if (!status.ok()) return status;
+    CacheLastTable();
   }
   if (absl::Status status = CheckSpace(key.size() + value.size()); !status.ok()) return status;
   if (key == spans_.front().begin) value_at_begin_.emplace(value);

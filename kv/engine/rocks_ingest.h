@@ -8,9 +8,11 @@
 
 #include <rocksdb/db.h>
 #include <rocksdb/options.h>
+#include <rocksdb/sst_file_reader.h>
 #include <rocksdb/sst_file_writer.h>
 
 #include <cstdint>
+#include <list>
 #include <memory>
 #include <optional>
 #include <string>
@@ -62,6 +64,7 @@ class RocksIngest : public EngineIngest {
   absl::Status OpenSpan();
   absl::Status CloseSpan();
   absl::Status AddOverlap();
+  void CacheLastTable();
   absl::Status NoteLoss(const rocksdb::Status& status, absl::string_view what);
 
   const rocksdb::Options options_;
@@ -77,6 +80,9 @@ class RocksIngest : public EngineIngest {
   std::vector<std::string> files_;                  // The files that were begun.
   std::vector<rocksdb::ExternalSstFileInfo> tables_;  // One for each file that is complete.
   absl::Status lost_;                                 // It is ABORTED once a file is lost.
+  // These hold the indexes and filters of large tables in the block cache, so that the ingest
+  // need not read them.
+  std::list<rocksdb::SstFileReader> cached_;
   uint64_t unchecked_bytes_ = 0;  // Bytes staged since the free space was last checked.
 };
 
