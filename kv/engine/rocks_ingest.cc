@@ -26,8 +26,10 @@ constexpr uint64_t kSpaceCheckBytes = 1 << 20;
 // The first files are as large as the engine's tables, so that a purge has room for one [C-35].
 // Later ones are larger, because the store waits while the ingest opens and syncs each.
 constexpr size_t kSmallStagedFilesMax = 64;
-constexpr uint64_t kSmallStagedBytesMax = 256 << 20;
 constexpr uint64_t kTablesPerStagedFile = 8;
+// With this much free space, large files begin after so many bytes.
+constexpr uint64_t kAmpleStagingRoomBytes = uint64_t{16} << 30;
+constexpr uint64_t kSmallStagedBytes = 256 << 20;
 // A smaller table opens quickly enough from the disk.
 constexpr uint64_t kCachedTableBytesMin = 32 << 20;
 // The search for a row under a new table gives up after so many deleted ones.
@@ -174,6 +176,7 @@ absl::Status RocksIngest::CheckSpace(uint64_t bytes) {
   if (!options_.env->GetFreeSpace(prefix_.substr(0, prefix_.rfind('/')), &free).ok()) {
     return absl::OkStatus();
   }
+  has_ample_room_ = free >= kAmpleStagingRoomBytes;
   if (free < leave_free_bytes_ || free - leave_free_bytes_ < unchecked_bytes_) {
     return absl::ResourceExhaustedError(absl::StrCat("the disk of the engine has ", free,
                                                      " bytes free; state that is received may "
@@ -210,7 +213,10 @@ absl::Status RocksIngest::CloseFile(absl::string_view end) {
   rocksdb::Status status = writer_->DeleteRange(file_begin_, ToSlice(end));
   if (status.ok()) status = writer_->Finish(&tables_.emplace_back());
   writer_.reset();
-  return NoteLoss(status, "completing a staged file");
+  if (!status.ok()) return NoteLoss(status, "completing a staged file");
+  closed_bytes_ += tables_.back().file_size;
+  CacheLastTable();
+  return absl::OkStatus();
 }
 
 // RocksDB gives each file of an ingest a sequence number if any two overlap [C-36]. So a last file
@@ -250,9 +256,9 @@ absl::Status RocksIngest::Put(absl::string_view key, absl::string_view value) {
     if (!status.ok()) return status;
   }
   CHECK(absl::string_view(spans_[spans_begun_ - 1].begin) <= key) << "a key outside of the spans";
-  const bool is_small = files_.size() <= kSmallStagedFilesMax &&
-                        files_.size() * options_.target_file_size_base <= kSmallStagedBytesMax;
-  const uint64_t tables = is_small ? 1 : kTablesPerStagedFile;
+  const bool is_large = files_.size() > kSmallStagedFilesMax ||
+                        (has_ample_room_ && closed_bytes_ >= kSmallStagedBytes);
+  const uint64_t tables = is_large ? kTablesPerStagedFile : 1;
   if (kRocksDbIngestsSeveralTables && file_begin_ < previous &&
       writer_->FileSize() >= tables * options_.target_file_size_base) {
     // CompactFiles takes along each neighbour that shares a bound, so the files share none. The
@@ -260,7 +266,6 @@ absl::Status RocksIngest::Put(absl::string_view key, absl::string_view value) {
     absl::Status status = CloseFile(previous);
     if (status.ok()) status = OpenFile(previous + '\0');
     if (!status.ok()) return status;
-    CacheLastTable();
   }
   if (absl::Status status = CheckSpace(key.size() + value.size()); !status.ok()) return status;
   if (key == spans_.front().begin) value_at_begin_.emplace(value);

@@ -84,6 +84,8 @@ class RocksIngest : public EngineIngest {
   // need not read them.
   std::list<rocksdb::SstFileReader> cached_;
   uint64_t unchecked_bytes_ = 0;  // Bytes staged since the free space was last checked.
+  bool has_ample_room_ = false;   // That check has found it.
+  uint64_t closed_bytes_ = 0;     // The size of the complete files.
 };
 
 }  // namespace rasputin::kv
