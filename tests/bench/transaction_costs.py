@@ -5,7 +5,8 @@ Each folder gets three nodes without the autopilot. The folders take turns withi
 
 - reads: The servers' processor time for a transaction of 250 and of 1,000 gets, in an idle range
   and with a set of another key after each get. The time of those sets alone is subtracted.
-- snapshots: The time of a read-only transaction of two keys, with one range and with 200.
+- snapshots: The time of a read-only transaction of two keys, with one range and with 200, whose
+  leaders are spread over the nodes.
 - commits: Commits of three keys, one at a time, in one range and over three, and with --etcd there.
 
 The first two use the Python library, whose dependencies must be installed.
@@ -103,12 +104,19 @@ def _fill(cluster: clusters.Cluster, *flags: object) -> None:
     cluster.bench("--keys", 3000, "--operations", "get", "--warmup", 0, "--seconds", 0.001, *flags)
 
 
+def _spread_leaders(cluster: clusters.Rasputin, collection: str) -> None:
+    for place, one in enumerate(cluster.cli("range", "ls", "--collection", collection)):
+        cluster.cli("lease", "transfer", one["range_id"], 1 + place % 3)
+
+
 def _prepare(cluster: clusters.Rasputin, rows: list[str], stack: contextlib.ExitStack) -> Any:
     """Returns a client of the Python library, unless no row needs one."""
     for row in rows:
         for ranges in _COLLECTIONS.get(row, ()):
             cluster.cli("collection", "create", f"{row}{ranges}", "--timeout", "60s")
             _fill(cluster, "--collection", f"{row}{ranges}", "--ranges", ranges, "--pipeline")
+    if "snapshots" in rows:
+        _spread_leaders(cluster, f"snapshots{_COLLECTIONS['snapshots'][-1]}")
     if rows == ["commits"]:
         return None
     sys.path.insert(0, str(builds.ROOT / "client/python/src"))
