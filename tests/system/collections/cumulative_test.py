@@ -346,6 +346,23 @@ class CumulativeTest(collections.ClusterCase):
             self.send(self.total(start, start + 60 * minute, total, named))
         self.assertEqual(self.counted(), 1010)
 
+    def test_a_dip_in_the_export_that_brings_further_labels_is_no_baseline(self):
+        self.create()
+        start = int(time.time()) - 2 * HOUR
+        self.send(self.total(start, start + 60, 1000, INSTANCE))
+        named = {**INSTANCE, "k8s.pod.name": "p"}
+        self.offer(*(self.total(start, start + 60 * minute, total, named)
+                     for minute, total in ((10, 1010), (11, 0), (12, 1030))))
+        self.assertEqual(self.counted(), 1030)
+
+    def test_a_backlog_in_one_export_loses_nothing_at_a_new_label(self):
+        self.create()
+        start = int(time.time()) - 2 * HOUR
+        self.send(*(self.counter(start, [start + 60 * minute],
+                                 {**INSTANCE, "k8s.pod.name": "p" * (minute > 7)})
+                    for minute in range(1, 21)))
+        self.assertEqual(self.by_label("k8s.pod.name"), {"": 900, "p": 300})
+
     def test_a_point_of_the_future_takes_no_lease(self):
         self.create()
         start = int(time.time()) - 2 * HOUR

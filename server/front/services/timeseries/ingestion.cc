@@ -8,6 +8,7 @@
 #include <iterator>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -59,6 +60,31 @@ RefusedPoints DescribeRefusedCell(const std::vector<CellPortion::Sender>& sender
   });
   refused.sender = NameSender(labels);
   return refused;
+}
+
+// The reason of a cell that was accepted is null.
+std::vector<const std::string*> ListRefusalReasons(const Delivered& delivered) {
+  std::vector<const std::string*> reasons(delivered.cells.size());
+  for (const timeseries::v1::Refusal& refusal : delivered.response->refusals()) {
+    for (const uint32_t place : refusal.cells()) reasons[place] = &refusal.message();
+  }
+  return reasons;
+}
+
+// They are in the order of their cells.
+std::vector<const StartedPoint*> ListPointsOfEndingTerms(const CellPortion& portion) {
+  const auto chain_of = [&portion](size_t cell) {
+    return std::pair(portion.cells[cell].stream(), absl::string_view(portion.cells[cell].series()));
+  };
+  std::set<std::pair<uint64_t, absl::string_view>> chains;
+  for (const storage::v1::RecordedCell& cell : portion.successors)
+    chains.insert(chain_of(cell.place()));
+  std::vector<const StartedPoint*> points;
+  for (const StartedPoint& point : portion.started) {
+    if (chains.contains(chain_of(point.cell))) points.push_back(&point);
+  }
+  std::ranges::sort(points, {}, &StartedPoint::cell);
+  return points;
 }
 
 }  // namespace
@@ -178,7 +204,36 @@ class Ingestion::Job {
     const RangeAnswer led =
         co_await owner_->leases_.Lead(&collection_, portion, owner_->now(), deadline_);
     if (!led.ok()) Fail(led);
-    co_return led.ok();
+    if (led.ok() && !portion->successors.empty()) co_await BeginTerms(portion);
+    co_return !failed_;
+  }
+
+  // Ends the old terms, and gives the new ones their baselines before any later points. The portion
+  // then repeats these points, and the answer speaks only of that.
+  Task<> BeginTerms(CellPortion* portion) {
+    const std::vector<const StartedPoint*> points = ListPointsOfEndingTerms(*portion);
+    Shipment ends;
+    for (const StartedPoint* const point : points)
+      ends.cells.push_back(portion->cells[point->cell]);
+    ends.is_idempotent = true;
+    const Delivered ended =
+        co_await owner_->sender_->Deliver(collection_, std::move(ends), deadline_);
+    for (size_t i = 0; i < points.size(); ++i) {
+      if (ended.baselines[i]) NoteBaseline(*points[i], ended.cells[i].series(), *portion);
+    }
+    if (!ended.response.ok()) co_return Fail(ended.response);
+    const std::vector<const std::string*> reasons = ListRefusalReasons(ended);
+    Shipment baselines;
+    for (storage::v1::RecordedCell& cell : portion->successors) {
+      const auto end = std::ranges::lower_bound(points, cell.place(), {}, &StartedPoint::cell);
+      // From a total that was refused as too low, the stream's past would count again.
+      if (reasons[end - points.begin()] == nullptr) baselines.cells.push_back(std::move(cell));
+    }
+    if (baselines.cells.empty()) co_return;
+    baselines.is_idempotent = true;
+    const Delivered begun =
+        co_await owner_->sender_->Deliver(collection_, std::move(baselines), deadline_);
+    if (!begun.response.ok()) Fail(begun.response);
   }
 
   void Ship(CellPortion portion) {
@@ -228,36 +283,24 @@ class Ingestion::Job {
   Task<> Deliver(Shipment shipment, CellPortion portion) {
     const Delivered delivered =
         co_await owner_->sender_->Deliver(collection_, std::move(shipment), deadline_);
-    if (delivered.baselines.any()) NoteBaselines(delivered, portion);
+    for (const StartedPoint& point : portion.started) {
+      if (delivered.baselines[point.cell])
+        NoteBaseline(point, delivered.cells[point.cell].series(), portion);
+    }
     if (!delivered.response.ok()) co_return Fail(delivered.response);
     const size_t sent = delivered.cells.size() - portion.implied;
     result_.recorded += sent;
-    std::vector<const std::string*> reasons(delivered.cells.size());
-    for (const timeseries::v1::Refusal& refusal : delivered.response->refusals()) {
-      for (const uint32_t place : refusal.cells()) reasons[place] = &refusal.message();
-    }
+    const std::vector<const std::string*> reasons = ListRefusalReasons(delivered);
     if (!delivered.response->refusals().empty()) NoteRefusedCells(delivered, reasons, &portion);
     for (const auto& [place, hash] : portion.unknown) {
       if (reasons[place] == nullptr) owner_->journal_.Learn(hash);
     }
-    // From a total that was refused as too low, the stream's past would count again.
-    std::erase_if(portion.successors, [&](const auto& cell) { return reasons[cell.place()]; });
-    if (!portion.successors.empty()) co_await DeliverSuccessors(std::move(portion.successors));
-  }
-
-  // These cells repeat points of a portion, so the answer does not speak of them.
-  Task<> DeliverSuccessors(std::vector<storage::v1::RecordedCell> cells) {
-    Shipment shipment;
-    shipment.cells = std::move(cells);
-    shipment.is_idempotent = true;
-    const Delivered delivered =
-        co_await owner_->sender_->Deliver(collection_, std::move(shipment), deadline_);
-    if (!delivered.response.ok()) Fail(delivered.response);
   }
 
   // The answer has no partial success for these, since Go's SDK would make that an error of the
   // program's ForceFlush or Shutdown.
-  void NoteBaselines(const Delivered& delivered, const CellPortion& portion) {
+  void NoteBaseline(const StartedPoint& point, absl::string_view series,
+                    const CellPortion& portion) {
     const std::string certain =
         "a first total is only a baseline, because it holds what its host or its sender had "
         "counted before: later points count, so nothing needs to be done";
@@ -266,13 +309,9 @@ class Ingestion::Job {
         "labels: if such values are new, as those of a job that exports at its end, give the "
         "sender the resource attribute ",
         kCountFirstTotals, "=true");
-    for (const StartedPoint& point : portion.started) {
-      if (!delivered.baselines[point.cell]) continue;
-      const std::string& series = delivered.cells[point.cell].series();
-      const std::string& reason = point.proof == StartedPoint::Proof::kNone ? certain : likely;
-      owner_->refusals_.Add(owner_->now().boot, name_, address_,
-                            DescribeRefusedCell(portion.senders, point.cell, series, reason));
-    }
+    const std::string& reason = point.proof == StartedPoint::Proof::kNone ? certain : likely;
+    owner_->refusals_.Add(owner_->now().boot, name_, address_,
+                          DescribeRefusedCell(portion.senders, point.cell, series, reason));
   }
 
   // A point is refused if any of its cells is.
