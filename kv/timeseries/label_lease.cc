@@ -65,6 +65,7 @@ bool GrantLabels(const LabelClaim& claim, LabelLease* lease) {
 
 // Of two terms with one beginning, that of the newest point holds.
 bool RestoreTerm(const LabelClaim& claim, LabelLease* lease) {
+  if (!MayRestoreTerm(*lease, claim.restored())) return false;
   auto& terms = *lease->mutable_terms();
   const uint64_t from_ns = claim.restored().from_ns();
   const auto found = std::ranges::find(terms, from_ns, &LabelLease::Term::from_ns);
@@ -120,6 +121,14 @@ std::string LabelLeaseKey(uint64_t lease) {
   std::string name(kLabelLeasesStart);
   AppendFixed64(lease, &name);
   return CellsEnd(ItemKey(name) + ItemKey(""));
+}
+
+bool MayRestoreTerm(const LabelLease& lease, const LabelLease::Term& restored) {
+  return lease.choice() == 0 || std::ranges::any_of(lease.terms(), [&](const auto& term) {
+           return term.series() == restored.series() &&
+                  term.has_own_chain() == restored.has_own_chain() &&
+                  (!term.has_own_chain() || term.from_ns() == restored.from_ns());
+         });
 }
 
 absl::StatusOr<Outcome> ApplyClaimLabels(const RangeScope& scope, const Command& command,

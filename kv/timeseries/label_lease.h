@@ -15,11 +15,17 @@
 #include "kv/format/command.h"
 #include "kv/format/outcome.h"
 #include "kv/range_state/range_scope.h"
+#include "rasputin/storage/v1/timeseries.pb.h"
 
 namespace rasputin::kv {
 
 // Returns the user key of a lease. These keys have the order of their numbers.
 std::string LabelLeaseKey(uint64_t lease);
+
+// Returns false if live points of the stream have gone to other chains, where they may have counted
+// what the restored term has. Its claim then changes nothing.
+bool MayRestoreTerm(const storage::v1::LabelLease& lease,
+                    const storage::v1::LabelLease::Term& restored);
 
 absl::StatusOr<Outcome> ApplyClaimLabels(const RangeScope& scope, const Command& command,
                                          IndexedBatch* batch);

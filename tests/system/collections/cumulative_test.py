@@ -400,6 +400,23 @@ class CumulativeTest(collections.ClusterCase):
             self.send(self.counter(start, [start + 60 * minute], {**sender, "host.name": host}))
         self.assertEqual(self.by_label("host.name"), {"": 660, "b": 660})
 
+    def test_cells_are_refused_where_their_sender_has_begun_another_chain(self):
+        self.create()
+        start = int(time.time()) - 2 * HOUR
+        self.send_minutes(20, lambda at: {**INSTANCE, "service.name": "shop",
+                                          "k8s.pod.name": "p" * (at > 1)}, start=start)
+        cells = [cell for page in self.cluster.call("TimeseriesService/Scan", collection=self.name)
+                 for cell in page.cells]
+        self.name += "-copy"
+        self.create()
+        self.send(self.counter(start, [start + 600, start + 1500],
+                               {**INSTANCE, "service.name": "shop", "k8s.pod.name": "p"}))
+        answer = self.cluster.callers[0].call(
+            "TimeseriesService/Record", collection=self.name, cells=cells, replace=True,
+            keep_samples=True, request_id=self.cluster.request_id())
+        self.assertIn("could count twice", answer.message)
+        self.assertEqual(self.counted(), 900)
+
     def test_an_instance_follows_each_choice_of_attributes_and_repeats_nothing(self):
         self.create()
         start = int(time.time()) - 3 * HOUR
