@@ -171,7 +171,9 @@ def _measure(runner: Runner) -> None:
             if options.before:
                 older = outer.enter_context(_Scaled(runner, options.before, grows=False))
                 # It would take minutes to reach this number by itself.
-                runner.fill(older, f"--skip-load --ranges {round(options.gib * 1400 / 256)}")
+                older.bench("--collection", "default", "--skip-load", "--keys", _KEYS, "--ranges",
+                            round(options.gib * 1400 / 256), "--operations", "set", "--warmup", 0,
+                            "--seconds", 0.1)
                 _fill(runner, older)
                 runner.say(f"the older programs have {len(older.cli('range', 'ls'))} ranges")
                 sides.append(("before", older))
