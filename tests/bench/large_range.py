@@ -216,7 +216,7 @@ def main() -> None:
     parser.add_argument("--folder", help="an existing folder for the nodes' data")
     parser.add_argument("--size-mib", type=int, default=4096)
     parser.add_argument("--value-bytes", type=int, default=256)
-    parser.add_argument("--rate", type=int, default=3000, help="writes a second")
+    parser.add_argument("--rate", type=int, default=1000, help="writes a second")
     parser.add_argument("--memory-mib", type=int, default=2048, help="the budget of each node")
     parser.add_argument("flags", nargs="*", help="for the nodes, after --")
     options = parser.parse_args()
