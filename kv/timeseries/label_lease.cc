@@ -65,7 +65,7 @@ bool GrantLabels(const LabelClaim& claim, LabelLease* lease) {
 
 // Of two terms with one beginning, that of the newest point holds.
 bool RestoreTerm(const LabelClaim& claim, LabelLease* lease) {
-  if (!MayRestoreTerm(*lease, claim.restored())) return false;
+  if (!MayRestoreTerm(*lease, claim)) return false;
   auto& terms = *lease->mutable_terms();
   const uint64_t from_ns = claim.restored().from_ns();
   const auto found = std::ranges::find(terms, from_ns, &LabelLease::Term::from_ns);
@@ -123,12 +123,18 @@ std::string LabelLeaseKey(uint64_t lease) {
   return CellsEnd(ItemKey(name) + ItemKey(""));
 }
 
-bool MayRestoreTerm(const LabelLease& lease, const LabelLease::Term& restored) {
-  return lease.choice() == 0 || std::ranges::any_of(lease.terms(), [&](const auto& term) {
-           return term.series() == restored.series() &&
-                  term.has_own_chain() == restored.has_own_chain() &&
-                  (!term.has_own_chain() || term.from_ns() == restored.from_ns());
-         });
+bool MayRestoreTerm(const LabelLease& lease, const LabelClaim& claim) {
+  if (lease.choice() == 0) return true;
+  const LabelLease::Term& restored = claim.restored();
+  bool is_found = false;
+  for (const LabelLease::Term& term : lease.terms()) {
+    const bool is_its_chain = term.series() == restored.series() &&
+                              term.has_own_chain() == restored.has_own_chain() &&
+                              (!term.has_own_chain() || term.from_ns() == restored.from_ns());
+    if (is_found && !is_its_chain) return claim.until_ns() <= term.from_ns();
+    is_found = is_its_chain;
+  }
+  return is_found;
 }
 
 absl::StatusOr<Outcome> ApplyClaimLabels(const RangeScope& scope, const Command& command,

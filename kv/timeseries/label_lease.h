@@ -23,9 +23,8 @@ namespace rasputin::kv {
 std::string LabelLeaseKey(uint64_t lease);
 
 // Returns false if live points of the stream have gone to other chains, where they may have counted
-// what the restored term has. Its claim then changes nothing.
-bool MayRestoreTerm(const storage::v1::LabelLease& lease,
-                    const storage::v1::LabelLease::Term& restored);
+// what the claim restores. The claim then changes nothing.
+bool MayRestoreTerm(const storage::v1::LabelLease& lease, const storage::v1::LabelClaim& claim);
 
 absl::StatusOr<Outcome> ApplyClaimLabels(const RangeScope& scope, const Command& command,
                                          IndexedBatch* batch);

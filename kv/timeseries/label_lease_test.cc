@@ -103,6 +103,22 @@ TEST_F(LabelLeaseTest, RestoredTermsComeBackInAnyOrder) {
   EXPECT_EQ(Claim("e", 52), "a0 bc20 d41 62");
 }
 
+TEST_F(LabelLeaseTest, ARestoredPointMustLieWithinItsLiveTerm) {
+  extras_.set_choice(1);
+  Claim("a", 5);
+  const storage::v1::LabelLease lease = ClaimAll({1}, "ab", 20).leases(0);
+  storage::v1::LabelClaim claim;
+  *claim.mutable_restored() = lease.terms(0);
+  claim.set_until_ns(20);
+  EXPECT_TRUE(MayRestoreTerm(lease, claim));
+  claim.set_until_ns(21);
+  EXPECT_FALSE(MayRestoreTerm(lease, claim));
+  *claim.mutable_restored() = lease.terms(1);
+  EXPECT_TRUE(MayRestoreTerm(lease, claim));
+  claim.mutable_restored()->set_from_ns(19);
+  EXPECT_FALSE(MayRestoreTerm(lease, claim));
+}
+
 TEST_F(LabelLeaseTest, ALeaseKeepsOnlyItsNewestTerms) {
   for (uint64_t from = 1; from < 100; ++from) {
     extras_.mutable_restored()->set_from_ns(from);

@@ -352,8 +352,10 @@ class CumulativeTest(collections.ClusterCase):
         self.send(self.total(start, start + 60, 1000, INSTANCE))
         named = {**INSTANCE, "k8s.pod.name": "p"}
         self.offer(*(self.total(start, start + 60 * minute, total, named)
-                     for minute, total in ((10, 1010), (11, 0), (12, 1030))))
-        self.assertEqual(self.counted(), 1030)
+                     for minute, total in ((10, 1010), (11, 0), (12, 1030))),
+                   *(self.total(start, start + 60 * minute, total, {**named, "host.name": "h"})
+                     for minute, total in ((25, 1040), (26, 0), (27, 1060))))
+        self.assertEqual(self.counted(), 1060)
 
     def test_a_backlog_in_one_export_loses_nothing_at_a_new_label(self):
         self.create()

@@ -71,14 +71,29 @@ std::vector<const std::string*> ListRefusalReasons(const Delivered& delivered) {
   return reasons;
 }
 
+// Takes the earliest successor of each lease.
+std::vector<storage::v1::RecordedCell> TakeFirstSuccessors(CellPortion* portion) {
+  std::ranges::stable_sort(portion->successors, {}, [](const storage::v1::RecordedCell& cell) {
+    return std::pair(cell.time_ms(), cell.nanoseconds());
+  });
+  std::set<uint64_t> unbegun;
+  std::vector<storage::v1::RecordedCell> first;
+  for (storage::v1::RecordedCell& cell : std::exchange(portion->successors, {})) {
+    const bool waits = unbegun.contains(portion->cells[cell.place()].stream());
+    unbegun.insert(cell.stream());
+    (waits ? portion->successors : first).push_back(std::move(cell));
+  }
+  return first;
+}
+
 // They are in the order of their cells.
-std::vector<const StartedPoint*> ListPointsOfEndingTerms(const CellPortion& portion) {
+std::vector<const StartedPoint*> ListPointsOfEndingTerms(
+    const CellPortion& portion, const std::vector<storage::v1::RecordedCell>& successors) {
   const auto chain_of = [&portion](size_t cell) {
     return std::pair(portion.cells[cell].stream(), absl::string_view(portion.cells[cell].series()));
   };
   std::set<std::pair<uint64_t, absl::string_view>> chains;
-  for (const storage::v1::RecordedCell& cell : portion.successors)
-    chains.insert(chain_of(cell.place()));
+  for (const storage::v1::RecordedCell& cell : successors) chains.insert(chain_of(cell.place()));
   std::vector<const StartedPoint*> points;
   for (const StartedPoint& point : portion.started) {
     if (chains.contains(chain_of(point.cell))) points.push_back(&point);
@@ -204,14 +219,15 @@ class Ingestion::Job {
     const RangeAnswer led =
         co_await owner_->leases_.Lead(&collection_, portion, owner_->now(), deadline_);
     if (!led.ok()) Fail(led);
-    if (led.ok() && !portion->successors.empty()) co_await BeginTerms(portion);
+    while (!failed_ && !portion->successors.empty()) co_await BeginTerms(portion);
     co_return !failed_;
   }
 
   // Ends the old terms, and gives the new ones their baselines before any later points. The portion
   // then repeats these points, and the answer speaks only of that.
   Task<> BeginTerms(CellPortion* portion) {
-    const std::vector<const StartedPoint*> points = ListPointsOfEndingTerms(*portion);
+    std::vector<storage::v1::RecordedCell> successors = TakeFirstSuccessors(portion);
+    const std::vector<const StartedPoint*> points = ListPointsOfEndingTerms(*portion, successors);
     Shipment ends;
     for (const StartedPoint* const point : points)
       ends.cells.push_back(portion->cells[point->cell]);
@@ -224,7 +240,7 @@ class Ingestion::Job {
     if (!ended.response.ok()) co_return Fail(ended.response);
     const std::vector<const std::string*> reasons = ListRefusalReasons(ended);
     Shipment baselines;
-    for (storage::v1::RecordedCell& cell : portion->successors) {
+    for (storage::v1::RecordedCell& cell : successors) {
       const auto end = std::ranges::lower_bound(points, cell.place(), {}, &StartedPoint::cell);
       // From a total that was refused as too low, the stream's past would count again.
       if (reasons[end - points.begin()] == nullptr) baselines.cells.push_back(std::move(cell));

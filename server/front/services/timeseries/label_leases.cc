@@ -175,7 +175,7 @@ Task<RangeAnswer> LabelLeases::Restore(uint64_t collection, std::vector<LeasedPo
     const auto result = co_await Claim(collection, &command, deadline);
     if (!result.ok()) co_return static_cast<const RangeAnswer&>(result);
     for (int i = 0; i < result->leases_size(); ++i) {
-      if (kv::MayRestoreTerm(result->leases(i), command.claims(i).restored())) continue;
+      if (kv::MayRestoreTerm(result->leases(i), command.claims(i))) continue;
       co_return RefusedAnswer(range::Outcome::kFailedPrecondition,
                               "a sender of these cells has already written here under other "
                               "labels, so its values could count twice: copy the cells into a "
