@@ -157,10 +157,10 @@ Task<RangeAnswer> LabelLeases::Restore(uint64_t collection, std::vector<LeasedPo
     return std::tie(a.lease, a.term_from_ns, b.time_ns) <
            std::tie(b.lease, b.term_from_ns, a.time_ns);
   });
-  const auto term_of = [](const LeasedPoint& one) {
-    return std::pair(one.lease, one.term_from_ns);
+  const auto share_term = [](const LeasedPoint& a, const LeasedPoint& b) {
+    return a.lease == b.lease && a.term_from_ns == b.term_from_ns;
   };
-  points.erase(std::ranges::unique(points, {}, term_of).begin(), points.end());
+  points.erase(std::unique(points.begin(), points.end(), share_term), points.end());
   for (absl::Span<const LeasedPoint> rest = points; !rest.empty();) {
     ClaimLabelsCommand command;
     for (const LeasedPoint& point : rest.subspan(0, api::kRecordCellsMax)) {
