@@ -20,8 +20,12 @@ import (
 const _ = grpc.SupportPackageIsVersion7
 
 const (
-	ChangeService_Subscribe_FullMethodName = "/rasputin.change.v1.ChangeService/Subscribe"
-	ChangeService_Watch_FullMethodName     = "/rasputin.change.v1.ChangeService/Watch"
+	ChangeService_Subscribe_FullMethodName        = "/rasputin.change.v1.ChangeService/Subscribe"
+	ChangeService_Watch_FullMethodName            = "/rasputin.change.v1.ChangeService/Watch"
+	ChangeService_CreateSubscriber_FullMethodName = "/rasputin.change.v1.ChangeService/CreateSubscriber"
+	ChangeService_Acknowledge_FullMethodName      = "/rasputin.change.v1.ChangeService/Acknowledge"
+	ChangeService_ListSubscribers_FullMethodName  = "/rasputin.change.v1.ChangeService/ListSubscribers"
+	ChangeService_RemoveSubscriber_FullMethodName = "/rasputin.change.v1.ChangeService/RemoveSubscriber"
 )
 
 // ChangeServiceClient is the client API for ChangeService service.
@@ -29,14 +33,25 @@ const (
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 type ChangeServiceClient interface {
 	// Delivers every change of an interval once, ordered by version and key. The first response has
-	// no changes, and says where the stream begins. If the stream breaks, subscribe at any node after
-	// the last `complete_to`, with the `history` of the first response. OUT_OF_RANGE means that the
-	// requested changes are no longer kept, that the cluster has been through a recovery, or that a
-	// different cluster is answering.
+	// no changes, and says where the stream begins. If the stream breaks, subscribe at any node with
+	// the last `position`. OUT_OF_RANGE means that the requested changes are no longer kept, or that
+	// the position belongs to another cluster, collection or history.
 	Subscribe(ctx context.Context, in *SubscribeRequest, opts ...grpc.CallOption) (ChangeService_SubscribeClient, error)
 	// Answers once when a key or an interval has changed. It needs no history and misses no change,
 	// but it may report one where there was none.
 	Watch(ctx context.Context, in *WatchRequest, opts ...grpc.CallOption) (*WatchResponse, error)
+	// Makes a named subscriber, whose position the cluster stores. The name belongs to the caller and
+	// the collection. The call fails with ALREADY_EXISTS if the name is in use, and with
+	// FAILED_PRECONDITION unless the collection has `history_retention_ms`.
+	CreateSubscriber(ctx context.Context, in *CreateSubscriberRequest, opts ...grpc.CallOption) (*CreateSubscriberResponse, error)
+	// Stores that a named subscriber has processed all changes up to a position. The call is safe to
+	// repeat. It fails with FAILED_PRECONDITION if another stream has taken the name over.
+	Acknowledge(ctx context.Context, in *AcknowledgeRequest, opts ...grpc.CallOption) (*AcknowledgeResponse, error)
+	// Lists the caller's named subscribers of a collection. With `inspect`, it lists those of all
+	// users.
+	ListSubscribers(ctx context.Context, in *ListSubscribersRequest, opts ...grpc.CallOption) (*ListSubscribersResponse, error)
+	// Removes a named subscriber with its position. A missing name is not an error.
+	RemoveSubscriber(ctx context.Context, in *RemoveSubscriberRequest, opts ...grpc.CallOption) (*RemoveSubscriberResponse, error)
 }
 
 type changeServiceClient struct {
@@ -88,19 +103,66 @@ func (c *changeServiceClient) Watch(ctx context.Context, in *WatchRequest, opts 
 	return out, nil
 }
 
+func (c *changeServiceClient) CreateSubscriber(ctx context.Context, in *CreateSubscriberRequest, opts ...grpc.CallOption) (*CreateSubscriberResponse, error) {
+	out := new(CreateSubscriberResponse)
+	err := c.cc.Invoke(ctx, ChangeService_CreateSubscriber_FullMethodName, in, out, opts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *changeServiceClient) Acknowledge(ctx context.Context, in *AcknowledgeRequest, opts ...grpc.CallOption) (*AcknowledgeResponse, error) {
+	out := new(AcknowledgeResponse)
+	err := c.cc.Invoke(ctx, ChangeService_Acknowledge_FullMethodName, in, out, opts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *changeServiceClient) ListSubscribers(ctx context.Context, in *ListSubscribersRequest, opts ...grpc.CallOption) (*ListSubscribersResponse, error) {
+	out := new(ListSubscribersResponse)
+	err := c.cc.Invoke(ctx, ChangeService_ListSubscribers_FullMethodName, in, out, opts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *changeServiceClient) RemoveSubscriber(ctx context.Context, in *RemoveSubscriberRequest, opts ...grpc.CallOption) (*RemoveSubscriberResponse, error) {
+	out := new(RemoveSubscriberResponse)
+	err := c.cc.Invoke(ctx, ChangeService_RemoveSubscriber_FullMethodName, in, out, opts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // ChangeServiceServer is the server API for ChangeService service.
 // All implementations must embed UnimplementedChangeServiceServer
 // for forward compatibility
 type ChangeServiceServer interface {
 	// Delivers every change of an interval once, ordered by version and key. The first response has
-	// no changes, and says where the stream begins. If the stream breaks, subscribe at any node after
-	// the last `complete_to`, with the `history` of the first response. OUT_OF_RANGE means that the
-	// requested changes are no longer kept, that the cluster has been through a recovery, or that a
-	// different cluster is answering.
+	// no changes, and says where the stream begins. If the stream breaks, subscribe at any node with
+	// the last `position`. OUT_OF_RANGE means that the requested changes are no longer kept, or that
+	// the position belongs to another cluster, collection or history.
 	Subscribe(*SubscribeRequest, ChangeService_SubscribeServer) error
 	// Answers once when a key or an interval has changed. It needs no history and misses no change,
 	// but it may report one where there was none.
 	Watch(context.Context, *WatchRequest) (*WatchResponse, error)
+	// Makes a named subscriber, whose position the cluster stores. The name belongs to the caller and
+	// the collection. The call fails with ALREADY_EXISTS if the name is in use, and with
+	// FAILED_PRECONDITION unless the collection has `history_retention_ms`.
+	CreateSubscriber(context.Context, *CreateSubscriberRequest) (*CreateSubscriberResponse, error)
+	// Stores that a named subscriber has processed all changes up to a position. The call is safe to
+	// repeat. It fails with FAILED_PRECONDITION if another stream has taken the name over.
+	Acknowledge(context.Context, *AcknowledgeRequest) (*AcknowledgeResponse, error)
+	// Lists the caller's named subscribers of a collection. With `inspect`, it lists those of all
+	// users.
+	ListSubscribers(context.Context, *ListSubscribersRequest) (*ListSubscribersResponse, error)
+	// Removes a named subscriber with its position. A missing name is not an error.
+	RemoveSubscriber(context.Context, *RemoveSubscriberRequest) (*RemoveSubscriberResponse, error)
 	mustEmbedUnimplementedChangeServiceServer()
 }
 
@@ -113,6 +175,18 @@ func (UnimplementedChangeServiceServer) Subscribe(*SubscribeRequest, ChangeServi
 }
 func (UnimplementedChangeServiceServer) Watch(context.Context, *WatchRequest) (*WatchResponse, error) {
 	return nil, status.Errorf(codes.Unimplemented, "method Watch not implemented")
+}
+func (UnimplementedChangeServiceServer) CreateSubscriber(context.Context, *CreateSubscriberRequest) (*CreateSubscriberResponse, error) {
+	return nil, status.Errorf(codes.Unimplemented, "method CreateSubscriber not implemented")
+}
+func (UnimplementedChangeServiceServer) Acknowledge(context.Context, *AcknowledgeRequest) (*AcknowledgeResponse, error) {
+	return nil, status.Errorf(codes.Unimplemented, "method Acknowledge not implemented")
+}
+func (UnimplementedChangeServiceServer) ListSubscribers(context.Context, *ListSubscribersRequest) (*ListSubscribersResponse, error) {
+	return nil, status.Errorf(codes.Unimplemented, "method ListSubscribers not implemented")
+}
+func (UnimplementedChangeServiceServer) RemoveSubscriber(context.Context, *RemoveSubscriberRequest) (*RemoveSubscriberResponse, error) {
+	return nil, status.Errorf(codes.Unimplemented, "method RemoveSubscriber not implemented")
 }
 func (UnimplementedChangeServiceServer) mustEmbedUnimplementedChangeServiceServer() {}
 
@@ -166,6 +240,78 @@ func _ChangeService_Watch_Handler(srv interface{}, ctx context.Context, dec func
 	return interceptor(ctx, in, info, handler)
 }
 
+func _ChangeService_CreateSubscriber_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(CreateSubscriberRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ChangeServiceServer).CreateSubscriber(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: ChangeService_CreateSubscriber_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ChangeServiceServer).CreateSubscriber(ctx, req.(*CreateSubscriberRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _ChangeService_Acknowledge_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(AcknowledgeRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ChangeServiceServer).Acknowledge(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: ChangeService_Acknowledge_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ChangeServiceServer).Acknowledge(ctx, req.(*AcknowledgeRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _ChangeService_ListSubscribers_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ListSubscribersRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ChangeServiceServer).ListSubscribers(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: ChangeService_ListSubscribers_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ChangeServiceServer).ListSubscribers(ctx, req.(*ListSubscribersRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _ChangeService_RemoveSubscriber_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(RemoveSubscriberRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ChangeServiceServer).RemoveSubscriber(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: ChangeService_RemoveSubscriber_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ChangeServiceServer).RemoveSubscriber(ctx, req.(*RemoveSubscriberRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // ChangeService_ServiceDesc is the grpc.ServiceDesc for ChangeService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -176,6 +322,22 @@ var ChangeService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Watch",
 			Handler:    _ChangeService_Watch_Handler,
+		},
+		{
+			MethodName: "CreateSubscriber",
+			Handler:    _ChangeService_CreateSubscriber_Handler,
+		},
+		{
+			MethodName: "Acknowledge",
+			Handler:    _ChangeService_Acknowledge_Handler,
+		},
+		{
+			MethodName: "ListSubscribers",
+			Handler:    _ChangeService_ListSubscribers_Handler,
+		},
+		{
+			MethodName: "RemoveSubscriber",
+			Handler:    _ChangeService_RemoveSubscriber_Handler,
 		},
 	},
 	Streams: []grpc.StreamDesc{

@@ -21,13 +21,14 @@ import (
 const _ = grpc.SupportPackageIsVersion7
 
 const (
-	KvService_Get_FullMethodName      = "/rasputin.kv.v1.KvService/Get"
-	KvService_Set_FullMethodName      = "/rasputin.kv.v1.KvService/Set"
-	KvService_Cas_FullMethodName      = "/rasputin.kv.v1.KvService/Cas"
-	KvService_Delete_FullMethodName   = "/rasputin.kv.v1.KvService/Delete"
-	KvService_Scan_FullMethodName     = "/rasputin.kv.v1.KvService/Scan"
-	KvService_Batch_FullMethodName    = "/rasputin.kv.v1.KvService/Batch"
-	KvService_Pipeline_FullMethodName = "/rasputin.kv.v1.KvService/Pipeline"
+	KvService_Get_FullMethodName            = "/rasputin.kv.v1.KvService/Get"
+	KvService_Set_FullMethodName            = "/rasputin.kv.v1.KvService/Set"
+	KvService_Cas_FullMethodName            = "/rasputin.kv.v1.KvService/Cas"
+	KvService_Delete_FullMethodName         = "/rasputin.kv.v1.KvService/Delete"
+	KvService_Scan_FullMethodName           = "/rasputin.kv.v1.KvService/Scan"
+	KvService_DeleteInterval_FullMethodName = "/rasputin.kv.v1.KvService/DeleteInterval"
+	KvService_Batch_FullMethodName          = "/rasputin.kv.v1.KvService/Batch"
+	KvService_Pipeline_FullMethodName       = "/rasputin.kv.v1.KvService/Pipeline"
 )
 
 // KvServiceClient is the client API for KvService service.
@@ -47,6 +48,10 @@ type KvServiceClient interface {
 	// responses, all have the same `read_version`. After a break, go on at any node with that as
 	// `at`. A scan without a deadline runs for as long as it makes progress.
 	Scan(ctx context.Context, in *ScanRequest, opts ...grpc.CallOption) (KvService_ScanClient, error)
+	// Removes the keys of an interval that were written before the first call, in steps. Call again
+	// with each `continuation`, at any node, until a response has none. The first call removes
+	// nothing. Later writes survive, and readers see the progress.
+	DeleteInterval(ctx context.Context, in *DeleteIntervalRequest, opts ...grpc.CallOption) (*DeleteIntervalResponse, error)
 	// Carries out many independent operations, each with a result of its own, in no promised order
 	// and without atomicity. Writes of one batch may share a version.
 	Batch(ctx context.Context, in *BatchRequest, opts ...grpc.CallOption) (*BatchResponse, error)
@@ -134,6 +139,15 @@ func (x *kvServiceScanClient) Recv() (*ScanResponse, error) {
 	return m, nil
 }
 
+func (c *kvServiceClient) DeleteInterval(ctx context.Context, in *DeleteIntervalRequest, opts ...grpc.CallOption) (*DeleteIntervalResponse, error) {
+	out := new(DeleteIntervalResponse)
+	err := c.cc.Invoke(ctx, KvService_DeleteInterval_FullMethodName, in, out, opts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *kvServiceClient) Batch(ctx context.Context, in *BatchRequest, opts ...grpc.CallOption) (*BatchResponse, error) {
 	out := new(BatchResponse)
 	err := c.cc.Invoke(ctx, KvService_Batch_FullMethodName, in, out, opts...)
@@ -191,6 +205,10 @@ type KvServiceServer interface {
 	// responses, all have the same `read_version`. After a break, go on at any node with that as
 	// `at`. A scan without a deadline runs for as long as it makes progress.
 	Scan(*ScanRequest, KvService_ScanServer) error
+	// Removes the keys of an interval that were written before the first call, in steps. Call again
+	// with each `continuation`, at any node, until a response has none. The first call removes
+	// nothing. Later writes survive, and readers see the progress.
+	DeleteInterval(context.Context, *DeleteIntervalRequest) (*DeleteIntervalResponse, error)
 	// Carries out many independent operations, each with a result of its own, in no promised order
 	// and without atomicity. Writes of one batch may share a version.
 	Batch(context.Context, *BatchRequest) (*BatchResponse, error)
@@ -221,6 +239,9 @@ func (UnimplementedKvServiceServer) Delete(context.Context, *DeleteRequest) (*De
 }
 func (UnimplementedKvServiceServer) Scan(*ScanRequest, KvService_ScanServer) error {
 	return status.Errorf(codes.Unimplemented, "method Scan not implemented")
+}
+func (UnimplementedKvServiceServer) DeleteInterval(context.Context, *DeleteIntervalRequest) (*DeleteIntervalResponse, error) {
+	return nil, status.Errorf(codes.Unimplemented, "method DeleteInterval not implemented")
 }
 func (UnimplementedKvServiceServer) Batch(context.Context, *BatchRequest) (*BatchResponse, error) {
 	return nil, status.Errorf(codes.Unimplemented, "method Batch not implemented")
@@ -334,6 +355,24 @@ func (x *kvServiceScanServer) Send(m *ScanResponse) error {
 	return x.ServerStream.SendMsg(m)
 }
 
+func _KvService_DeleteInterval_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(DeleteIntervalRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(KvServiceServer).DeleteInterval(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: KvService_DeleteInterval_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(KvServiceServer).DeleteInterval(ctx, req.(*DeleteIntervalRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _KvService_Batch_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(BatchRequest)
 	if err := dec(in); err != nil {
@@ -400,6 +439,10 @@ var KvService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Delete",
 			Handler:    _KvService_Delete_Handler,
+		},
+		{
+			MethodName: "DeleteInterval",
+			Handler:    _KvService_DeleteInterval_Handler,
 		},
 		{
 			MethodName: "Batch",
