@@ -28,6 +28,10 @@ inline constexpr uint32_t kBatchSharesVersion = 16;
 inline constexpr uint32_t kDeclaredStreamsVersion = 16;
 // The size at which ranges split grows with their number.
 inline constexpr uint32_t kGrowingRangesVersion = 16;
+// Ranges count keys and delete intervals [T-126] [T-127], and batches take `at` and `keep_expiry`.
+inline constexpr uint32_t kKeyRangesVersion = 16;
+// Ranges keep a change index, name transactions and log expiries [T-121].
+inline constexpr uint32_t kChangeIndexVersion = 16;
 inline constexpr uint32_t kNewestClusterVersion = 16;
 
 // Reads a cluster version from a field, which is 0 in stored data of the first version.
