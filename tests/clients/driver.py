@@ -12,10 +12,11 @@ import threading
 from tests.clients.hosts import Hosts
 
 _BYTES = {"key", "value", "previous_value", "stream", "name", "keys", "headers", "reads",
-          "all_reads", "ok"}
-_LONG = {"version", "expected_version", "at", "after", "at_least_version", "lease", "claim"}
+          "all_reads", "ok", "start", "end"}
+_LONG = {"version", "expected_version", "at", "after", "after_version", "at_least_version", "lease",
+         "claim"}
 _TEXT = {"code", "reason", "message", "runtime", "fork", "group", "metric", "content_type",
-         "notes", "severity", "collection", "type"}
+         "notes", "severity", "collection", "type", "position", "subscriber", "user"}
 _MAPS = {"labels", "metadata", "options"}
 # Nothing listens at this port, so a library that obeys one of these variables fails everywhere.
 _PROXIES = {name: "http://127.0.0.1:1" for name in

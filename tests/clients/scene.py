@@ -171,9 +171,9 @@ class Scene:
         error_of(got)
         return got["items"] or [], got
 
-    def put(self, key, value=b"v"):
+    def put(self, key, value=b"v", **fields):
         """Writes past the library, and returns the version."""
-        return self.direct.ok("KvService/Set", key=key, value=value).version
+        return self.direct.ok("KvService/Set", key=key, value=value, **fields).version
 
     def put_rows(self, count):
         keys = [self.prefix + b"%05d" % number for number in range(count)]
@@ -186,6 +186,13 @@ class Scene:
         """Creates a collection past the library."""
         self.direct.ok("CollectionService/CreateCollection", name=collection,
                        type="COLLECTION_TYPE_" + kind)
+
+    def create_with_history(self, suffix=""):
+        """Creates a collection that keeps its changes, and returns the field that names it."""
+        name = self.prefix[:-1].decode() + suffix
+        self.direct.ok("CollectionService/CreateCollection", name=name, type="COLLECTION_TYPE_KV",
+                       options=dict(history_retention_ms=3600000))
+        return dict(collection=name)
 
     def drop(self, collection):
         self.direct.ok("CollectionService/DropCollection", name=collection)

@@ -1,4 +1,4 @@
-"""Subscriptions, watches and client leases [L-11] [L-40]."""
+"""Subscriptions, watches and client leases [L-11] [L-40] [L-44]."""
 
 import time
 
@@ -12,11 +12,11 @@ SUBSCRIBE, WATCH, RENEW = "Change/Subscribe", "Change/Watch", "Lease/KeepAlive"
 
 def changes(s, count):
     """Reads batches until they hold so many changes, and checks their marks."""
-    found, mark = [], 0
+    found, reached = [], 0
     for _ in range(2 * count + 8):
         (batch,) = s.take(1)
-        assert batch.complete_to >= mark, "the mark fell"
-        mark = batch.complete_to
+        assert batch.complete_to >= reached, "the mark fell"
+        reached = batch.complete_to
         found += batch.changes or []
         if len(found) >= count:
             return found
@@ -26,8 +26,18 @@ def changes(s, count):
 def begin(s, **fields):
     s.call("subscribe", prefix=s.prefix, **fields)
     (first,) = s.take(1)
-    assert first.complete_to and not first.changes, first
+    assert first.complete_to and first.position and not first.changes, first
     return first.complete_to
+
+
+def mark(version, **fields):
+    """Returns the fields of a made-up response."""
+    return dict(complete_to=version, position=f"p{version}", **fields)
+
+
+def mark_of(request):
+    """Returns the version behind which a request goes on, after made-up responses."""
+    return int(request.position[1:] or request.after)
 
 
 def check_cannot_begin(s, op, **fields):
@@ -51,6 +61,36 @@ def a_subscription_delivers_writes_and_deletions(s):
 
 
 @scenario
+def a_change_has_its_previous_value_and_its_transaction(s):
+    a, b, c = (s.prefix + name for name in (b"a", b"b", b"c"))
+    lease = s.direct.ok("LeaseService/Grant", ttl_ms=300000).lease_id
+    leased, empty = s.put(a, b"old", lease_id=lease), s.put(b, b"", expires_after_ms=3600000)
+    expires = s.direct.ok("KvService/Get", key=b).expires
+    begin(s, previous=True)
+    for operations in ([{"set": dict(key=a, value=b"new")}, {"delete": dict(key=b)}],
+                       [{"set": dict(key=key, value=b"v")} for key in (b, c)]):
+        s.direct.ok("TxnService/Commit", operations=operations)
+    s.put(c)
+    found = changes(s, 5)
+    same(found[0].previous.pick("value", "version", "lease"), (b"old", leased, lease))
+    same(found[1].previous.pick("value", "version", "expires"), (b"", empty, expires))
+    same([change.previous for change in found[2:4]], [None, None])
+    first, also_first, second, also_second, plain = (change.transaction for change in found)
+    assert first and second and first == also_first != second == also_second and not plain, found
+    assert not any(change.expired for change in found), found
+
+
+@scenario
+def an_expiry_is_delivered_as_a_deletion(s):
+    begin(s)
+    s.put(s.key, expires_after_ms=500)
+    found = []
+    until(lambda: found.extend(s.take(1)[0].changes or []) or len(found) > 1, "the expiry")
+    same([(change.key, bool(change.deleted), bool(change.expired), change.previous)
+          for change in found], [(s.key, False, False, None), (s.key, True, True, None)])
+
+
+@scenario
 def a_subscription_has_begun_when_its_call_returns(s):
     # The node is slow, so the write would overtake a subscription that begins in the background.
     s.on(SUBSCRIBE, broken, faults.preceded(lambda: time.sleep(0.3)))
@@ -65,7 +105,7 @@ def a_subscription_has_begun_when_its_call_returns(s):
 def a_subscription_continues_a_snapshot(s):
     version = s.call("snapshot", prefix=s.prefix).version
     s.put(s.key)
-    same(begin(s, after=version, keys_only=True, by_key=True), version)
+    same(begin(s, after_version=version, keys_only=True, by_key=True), version)
     same([change.key for change in changes(s, 1)], [s.key])
     assert s.requests(SUBSCRIBE)[0].keys_only and s.requests(SUBSCRIBE)[0].by_key
 
@@ -88,30 +128,32 @@ def a_subscription_delivers_whole_transactions(s):
     one, two, three = (dict(key=s.prefix + b"%d" % n, version=20 if n < 3 else 30)
                        for n in (1, 2, 3))
     s.on(SUBSCRIBE,
-         answer(dict(complete_to=10), dict(changes=[one], complete_to=10, partial=True),
-                then=broken),
-         answer(dict(complete_to=10), dict(changes=[one], complete_to=10, partial=True),
-                dict(changes=[two, three], complete_to=20, partial=True), then=broken),
-         answer(dict(complete_to=20), dict(changes=[three], complete_to=30), then=hang))
-    begin(s, after=10)
-    same([change.key for change in changes(s, 1)], [one["key"], two["key"]])
-    same([change.key for change in changes(s, 1)], [three["key"]])
-    same([request.after for request in s.requests(SUBSCRIBE)], [10, 10, 20])
+         answer(mark(10), mark(10, changes=[one], partial=True), then=broken),
+         answer(mark(10), mark(10, changes=[one], partial=True),
+                mark(20, changes=[two, three], partial=True), then=broken),
+         answer(mark(20), mark(30, changes=[three]), then=hang))
+    begin(s, after_version=10)
+    for position, expected in (("p20", [one, two]), ("p30", [three])):
+        batch = until(lambda: (got := s.take(1)[0]).changes and got, "changes")
+        same((batch.position, [change.key for change in batch.changes]),
+             (position, [change["key"] for change in expected]))
+    same([(request.after, request.position) for request in s.requests(SUBSCRIBE)],
+         [(10, ""), (0, "p10"), (0, "p20")])
 
 
 @scenario
 def a_rising_mark_is_progress_even_in_partial_responses(s):
     def advancing(call):
-        mark = call.request.after
-        yield call.response_type(complete_to=mark)
+        version = mark_of(call.request)
+        yield call.response_type(**mark(version))
         time.sleep(0.6)
-        yield call.response_type(complete_to=mark + 1, partial=True,
-                                 changes=[dict(key=s.key, version=mark + 1)])
+        yield call.response_type(**mark(version + 1), partial=True,
+                                 changes=[dict(key=s.key, version=version + 1)])
         broken(call)
     s.connect(timeout_ms=3600)
     s.node_in_use()
     s.always(SUBSCRIBE, advancing)
-    begin(s, after=10)
+    begin(s, after_version=10)
     same([change.version for change in changes(s, 8)], list(range(11, 19)))
 
 

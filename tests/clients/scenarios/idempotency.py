@@ -30,6 +30,10 @@ def writes_of_each_kind(s):
                             records=[dict(value=b"v")], **named(s, "append")))]
 
 
+def swap(key, old, new, **fields):
+    return dict(op="cas", key=key, expected_value=old, value=new, **fields)
+
+
 def expiry(s, key):
     return s.direct.ok("KvService/Get", key=key).expires
 
@@ -48,6 +52,17 @@ def a_write_with_a_used_idempotency_key_gets_the_first_answer(s):
         s.connect()
         fields = ("success", "found", "version", "sum", "partition", "first_offset")
         same((s.call(**command).pick(*fields), s.stored(s.key)), (first.pick(*fields), b"50"))
+
+
+@scenario
+def a_write_of_a_pipeline_takes_an_idempotency_key(s):
+    for _, command in writes_of_each_kind(s)[:3]:
+        s.put(s.key, b"7")
+        first = s.call(**command)
+        s.put(s.key, b"50")
+        (second,) = map(result_of, s.call("pipeline", operations=[command]))
+        fields = ("success", "found", "version")
+        same((second.pick(*fields), s.stored(s.key)), (first.pick(*fields), b"50"))
 
 
 @scenario
@@ -124,9 +139,13 @@ def a_write_can_keep_the_expiry(s):
     expires = put_expiring(s, s.key)
     for value, command in enumerate((
             put(s.key, b"2", **KEEP),
-            dict(op="cas", key=s.key, expected_value=b"2", value=b"3", **KEEP),
+            swap(s.key, b"2", b"3", **KEEP),
             dict(op="commit", operations=[put(s.key, b"4", **KEEP)]),
-            dict(op="transaction", steps=[put(s.key, b"5", **KEEP)])), 2):
+            dict(op="transaction", steps=[put(s.key, b"5", **KEEP)]),
+            dict(op="batch", operations=[put(s.key, b"6", **KEEP)]),
+            dict(op="batch", operations=[swap(s.key, b"6", b"7", **KEEP)]),
+            dict(op="pipeline", operations=[put(s.key, b"8", **KEEP)]),
+            dict(op="pipeline", operations=[swap(s.key, b"8", b"9", **KEEP)])), 2):
         s.call(**command)
         same((s.stored(s.key), expiry(s, s.key)), (b"%d" % value, expires))
 
@@ -138,6 +157,10 @@ def a_missing_key_has_no_expiry_to_keep(s):
     for read in (other, s.key):
         s.refused("FAILED_PRECONDITION", "transaction", steps=[get(read), put(other), keep])
     same((s.stored(s.key), s.stored(other)), (None, None))
+    for op in ("batch", "pipeline"):
+        written, refused = s.call(op, operations=[put(other, op.encode()), keep])
+        s.check_refused("FAILED_PRECONDITION", refused)
+        assert result_of(written).version and s.stored(other) == op.encode(), written
     s.call("transaction", steps=[put(s.key), put(s.key, b"2", **KEEP)])
     same(s.stored(s.key), b"2")
 

@@ -1,8 +1,12 @@
-"""Scans in reverse, and counting and deleting the keys of an interval [L-8]."""
+"""Scans in reverse, and counting and deleting the keys of an interval [L-8] [L-43]."""
+
+import time
 
 from tests.clients import faults
 from tests.clients.scenarios.scans import hold, keys_of
 from tests.clients.scene import same, scenario
+
+DELETE = "Kv/DeleteInterval"
 
 
 def backwards(s, **fields):
@@ -36,28 +40,59 @@ def a_broken_reverse_scan_goes_on_before_its_last_key(s):
 
 
 @scenario
-def keys_are_counted_and_deleted_page_by_page(s):
+def the_node_counts_and_deletes_the_keys_of_an_interval(s):
     keys, outside = s.put_rows(1100), s.prefix[:-1] + b"0"
     s.put(outside)
-    s.call("set", collection="other", key=s.key, value=b"v")
+    s.put(s.key, collection="other")
     for op in ("count", "delete_interval"):
         same(s.call(op, start=keys[3], end=keys[8]).count, 5)
         same(s.call(op, collection="other", prefix=s.prefix).count, 1)
-    same([request.each_page for request in s.requests("Kv/Scan")], [False, False, True, True])
     same(s.call("count", prefix=s.prefix).count, 1095)
-    s.on("Kv/Batch", faults.preceded(lambda: s.direct.ok("KvService/Delete", key=keys[0]),
-                                     faults.lose_answer))
+    s.on(DELETE, faults.lose_answer, faults.forward,
+         faults.preceded(lambda: s.put(keys[0], b"later"), faults.lose_answer))
     same(s.call("delete_interval", prefix=s.prefix).count, 1094)
-    same((s.call("count", prefix=s.prefix).count or 0, s.stored(outside)), (0, b"v"))
-    assert all(request.keys_only for request in s.requests("Kv/Scan"))
+    same((s.call("count", prefix=s.prefix).count, s.stored(keys[0]), s.stored(outside)),
+         (1, b"later", b"v"))
+    same([(one.count_only, one.each_page) for one in s.requests("Kv/Scan")], [(True, False)] * 4)
+    same(s.calls("Kv/Batch"), [])
 
 
 @scenario
-def deleting_an_interval_needs_a_bound_and_reports_a_refusal(s):
+def a_broken_count_goes_on_at_its_resume_key(s):
+    keys, version = s.put_rows(9), hold(s)
     s.put(s.key)
-    s.always("Kv/Batch", faults.answer(
-        dict(results=[dict(error=faults.operation_error("PERMISSION_DENIED"))])))
-    s.refused("PERMISSION_DENIED", "delete_interval", prefix=s.prefix)
-    s.always("Kv/Scan", faults.refuse("PERMISSION_DENIED"))
+    s.on("Kv/Scan", faults.answer(
+        *(dict(count=count, more=True, resume_key=keys[at], read_version=version)
+          for count, at in ((100, 2), (20, 6))), then=faults.broken), faults.cut)
+    same(s.call("count", prefix=s.prefix).count, 123)
+    same({(one.start, one.at, one.count_only) for one in s.requests("Kv/Scan")[1:]},
+         {(keys[6], version, True)})
+
+
+@scenario
+def each_call_of_a_deletion_has_a_number_and_the_whole_timeout(s):
+    tokens = [b"", b"a", b"b", b"c", b"d"]
+    s.node_in_use()
+    s.on(DELETE, *(faults.preceded(lambda: time.sleep(0.7), faults.answer(
+        dict(deleted=deleted, continuation=token, version=5)))
+        for deleted, token in zip((0, 7, 0, 2, 1), [*tokens[1:], b""])))
+    same(s.call("delete_interval", prefix=s.prefix, timeout_ms=3000).count, 10)
+    same([one.continuation for one in s.requests(DELETE)], tokens)
+    numbers = [one.request_id.sequence for one in s.requests(DELETE)]
+    assert numbers == sorted(set(numbers)) and all(numbers), numbers
+
+
+@scenario
+def a_failed_deletion_says_whether_keys_may_be_gone(s):
+    s.put(s.key)
     for fields in ({}, dict(prefix=b"")):
         s.refused("INVALID_ARGUMENT", "delete_interval", **fields)
+    s.on(DELETE, faults.executed(faults.broken), faults.refuse("PERMISSION_DENIED"))
+    error = s.refused("PERMISSION_DENIED", "delete_interval", prefix=s.prefix)
+    assert "may be gone" not in error.message and s.stored(s.key), error
+    s.on(DELETE, faults.forward, faults.refuse("PERMISSION_DENIED"))
+    error = s.refused("PERMISSION_DENIED", "delete_interval", prefix=s.prefix)
+    assert "may be gone" in error.message and faults.MESSAGE in error.message, error
+    s.on(DELETE, faults.forward, faults.broken, faults.refuse("PERMISSION_DENIED"))
+    error = s.unknown("delete_interval", prefix=s.prefix)
+    assert "may be gone" in error.message, error

@@ -6,7 +6,7 @@ import time
 from tests.clients import api_reach, faults
 from tests.clients.driver import result_of
 from tests.clients.faults import answer, broken
-from tests.clients.scenarios import collections, idempotency, objects, runs, turns
+from tests.clients.scenarios import changes, collections, idempotency, objects, runs, turns
 from tests.clients.scene import scenario, until
 
 HOUR = 3600000
@@ -37,6 +37,9 @@ def tour_keys(s, lease):
     s.drain("scan", keys_only=True, reverse=True, each_page=True, page_size=7, **span)
     s.drain("scan", snapshot=True, **span)
     s.call("snapshot", **span, **ways[0])
+    s.call("count", **span)
+    s.call("set", value=b"1", **key)
+    s.call("delete_interval", **span)
 
 
 def tour_transactions(s, lease):
@@ -54,6 +57,7 @@ def tour_transactions(s, lease):
         records=[dict(key=b"k", value=b"v", headers=[[b"n", b"v"]])])])
     s.on(turns.COMMIT, runs.with_summary(runs.SUMMARY), answer(dict(success=False)))
     s.call("transaction", steps=list(map(runs.get, s.put_rows(3))))
+    s.call("transaction", read_only=True, steps=[runs.get_many(s.put_rows(2))])
 
 
 def tour_options_of_writes(s):
@@ -61,18 +65,33 @@ def tour_options_of_writes(s):
     s.call("cas", expected_absent=True, **write, **idempotency.HOUR)
     s.call("set", **write)
     s.call("commit", operations=[dict(op="set", **write)])
+    s.call("batch", operations=[dict(op="cas", expected_value=b"1", **write)])
     for _, command in idempotency.writes_of_each_kind(s):
         s.call(**command)
 
 
 def tour_changes(s):
     where = dict(collection="other", after=5)
-    s.on("Change/Subscribe", answer(dict(complete_to=5, history=HISTORY), then=broken))
-    s.drain_to_error("subscribe", prefix=s.prefix, by_key=True, keys_only=True, **where)
+    s.on("Change/Subscribe", answer(changes.mark(5), then=broken))
+    s.drain_to_error("subscribe", collection="other", prefix=s.prefix, after_version=5, by_key=True,
+                     keys_only=True, previous=True)
     for prefix in (s.prefix, b"\xff"):
         s.on("Change/Watch", answer(dict(version=5, history=HISTORY)),
              answer(dict(version=6, changed=True)))
         s.call("wait_for_change", prefix=prefix, wait_ms=30000, **where)
+
+
+def tour_subscribers(s):
+    own = s.create_with_history("-kept")
+    named = dict(subscriber="tour", prefix=s.prefix, **own)
+    position = s.direct.ok("ChangeService/Subscribe", prefix=s.prefix, **own).position
+    s.call("create_subscriber", after=position, **named)
+    s.call("subscribe", **named)
+    s.take(1)
+    s.call("acknowledge")
+    s.call("stop")
+    s.call("list_subscribers", **own)
+    s.call("remove_subscriber", subscriber="tour", **own)
 
 
 def tour_leases(s, lease):
@@ -97,6 +116,7 @@ def tour_logs(s):
         s.drain("log_read", limit=1, skip_trimmed=True, **part, **way)
     s.on("Log/Read", answer(dict(history=HISTORY + "/3"), then=broken))
     s.drain_to_error("log_read", follow=True, **part)
+    s.drain_to_error("log_read", after=[f"1-1-{HISTORY}/3"], **part)
     places = [dict(partition=number, next_offset=1, end_offset=3) for number in range(4)]
     s.on("Log/Read", answer(dict(places=places, next_offset=1, end_offset=3), then=broken),
          faults.refuse("NOT_FOUND"))
@@ -178,6 +198,7 @@ def each_call_and_field_is_reachable_or_excused(s):
     tour_transactions(s, lease)
     tour_options_of_writes(s)
     tour_changes(s)
+    tour_subscribers(s)
     tour_logs(s)
     tour_groups(s, lease)
     tour_objects(s)

@@ -8,7 +8,7 @@ import time
 from tests.clients import faults
 from tests.clients.driver import result_of
 from tests.clients.faults import answer, edited, followed, forward, preceded
-from tests.clients.scenarios.transactions import add
+from tests.clients.scenarios.transactions import add, before_the_commit
 from tests.clients.scenarios.turns import AWAIT, COMMIT, QUEUED, turns, without_turn
 from tests.clients.scene import same, scenario, until
 
@@ -18,6 +18,10 @@ TOO_SLOW = "its run took 2500 ms, but a turn lasts 2000 ms"
 
 def get(key, **fields):
     return dict(op="get", key=key, **fields)
+
+
+def get_many(keys, **fields):
+    return dict(op="get_many", keys=keys, **fields)
 
 
 def put(key, value=b"written", **fields):
@@ -158,6 +162,70 @@ def concurrent_reads_of_a_run_show_one_state(s):
     s.always("Kv/Get", preceded(changed.wait))
     done = s.call("transaction", steps=[dict(op="get_at_once", keys=keys + keys[:1])])
     same(done.all_reads, [b"2"] * 5)
+
+
+# A transaction of these libraries belongs to one thread.
+@scenario(without=("c", "cpp"))
+def gets_that_wait_share_the_next_call(s):
+    keys = s.put_rows(100)
+    # The first call is slow, so that the driver has started all gets when it ends.
+    for name in ("Kv/Get", COMMIT):
+        s.on(name, preceded(lambda: time.sleep(1)))
+    done = s.call("transaction", steps=[dict(op="get_at_once", keys=keys)])
+    same((done.runs, done.reads), (1, keys))
+    assert len(calls := s.calls("Kv/Get") + s.calls(COMMIT)) <= 3, calls
+    s.always(COMMIT, faults.refuse("PERMISSION_DENIED"))
+    s.refused("PERMISSION_DENIED", "transaction", steps=[dict(op="get_at_once", keys=keys)])
+
+
+@scenario
+def many_keys_are_read_with_one_call(s):
+    keys = s.put_rows(100)[::-1]
+    done = s.call("transaction", steps=[get_many([s.key, *keys, keys[0]])])
+    same((done.reads, s.calls("Kv/Get")), ([None, *keys, keys[0]], []))
+    same([(one.within_run, len(one.operations)) for one in s.requests(COMMIT)], [(True, 101)])
+    a, b, c, d, e = keys[:5]
+    done = s.call("transaction", steps=[
+        get(a), put(b), dict(op="delete", key=c), dict(op="atomic_add", key=s.key, amount=3),
+        get_many([]), get_many([a, b]), get_many([a, b, c, d, s.key, e]), get(e)])
+    same(done.reads, [a, a, b"written", a, b"written", None, d, b"3", e, e])
+    read, commit = s.requests(COMMIT)[1:]
+    same((compared(read), sorted(one.get.key for one in read.operations)), ([a], [e, d, s.key]))
+    same(sorted(compared(commit)), [e, d, a, s.key])
+    s.put(a, b"elsewhere", collection="other")
+    same(s.call("transaction", steps=[get(a), get_many([a, d], collection="other")]).reads,
+         [a, b"elsewhere", None])
+
+
+@scenario
+def many_keys_show_one_state_with_the_other_reads(s):
+    a, b, c = replaced_after_the_first(s, "Kv/Get", 3)
+    done = s.call("transaction", steps=[get(a), get_many([b, c])])
+    same((done.runs, done.all_reads), (2, [b"1"] + [b"2"] * 3))
+    before_the_commit(s, lambda: s.put(s.key, b"new"))
+    done = s.call("transaction", steps=[get_many([a, s.key]), put(b)])
+    same(done.all_reads, [b"2", None, b"2", b"new"])
+
+
+@scenario
+def a_reverse_scan_of_a_run_protects_the_keys_from_its_last_row_upwards(s):
+    a, b, c, d, e = s.put_rows(5)
+    steps = [dict(op="delete", key=e), put(d + b"own"),
+             dict(op="scan", prefix=s.prefix, reverse=True, limit=3)]
+    for changed, runs, last in ((b + b"below", 1, c), (c, 2, c), (c + b"above", 2, c + b"above")):
+        s.put(e)
+        before_the_commit(s, lambda: s.put(changed))
+        done = s.call("transaction", steps=steps)
+        same((done.runs, [row.key for row in done.reads[0]]), (runs, [d + b"own", d, last]))
+
+
+@scenario
+def a_reverse_scan_of_a_run_compares_all_its_pages(s):
+    keys = s.put_rows(1100)
+    before_the_commit(s, lambda: s.put(s.prefix))
+    done = s.call("transaction", steps=[dict(op="scan", prefix=s.prefix, reverse=True, limit=2000),
+                                        put(b"copy" + s.key)])
+    same((done.runs, [row.key for row in done.reads[0]]), (2, [*keys[::-1], s.prefix]))
 
 
 @scenario
@@ -303,6 +371,24 @@ def a_read_only_transaction_reads_a_snapshot_once(s):
 
 
 @scenario
+def a_read_only_transaction_reads_many_keys_in_batches(s):
+    def leave_one_out(response):
+        response.results[1].CopyFrom(type(response.results[1])(error=faults.operation_error(
+            "OVERLOADED", "the answers of the batch would have over 16777216 bytes: get this key "
+            "by itself")))
+
+    keys = s.put_rows(1100)
+    s.on("Txn/Snapshot", followed(lambda: put_together(s, [keys[1], keys[-1], s.key], b"later")))
+    s.always("Kv/Batch", edited(leave_one_out))
+    *reads, rows = s.call("transaction", read_only=True, steps=[
+        get_many([*keys, s.key]), dict(op="scan", prefix=s.prefix, reverse=True, limit=2)]).reads
+    same((reads, [row.value for row in rows]), ([*keys, None], keys[:-3:-1]))
+    same((len(s.calls("Kv/Batch")), len(s.calls("Kv/Get")), s.calls(COMMIT)), (2, 2, []))
+    s.always("Kv/Batch", faults.refuse("HISTORY_GONE"))
+    s.refused("HISTORY_GONE", "transaction", read_only=True, steps=[get_many(keys[:2])])
+
+
+@scenario
 def a_read_only_transaction_refuses_writes_and_other_collections(s):
     stream = dict(collection="log", stream=s.key)
     for step in (put(s.key), dict(op="delete", key=s.key),
@@ -311,7 +397,7 @@ def a_read_only_transaction_refuses_writes_and_other_collections(s):
                  dict(op="log_append", records=[dict(value=b"v")], **stream),
                  dict(op="log_set_position", partition=0, group="g", next_offset=0, **stream)):
         s.refused("FAILED_PRECONDITION", "transaction", read_only=True, steps=[step])
-    elsewhere = [get(s.key, collection="other"),
+    elsewhere = [get(s.key, collection="other"), get_many([s.key], collection="other"),
                  dict(op="scan", prefix=s.prefix, collection="other")]
     for step in elsewhere:
         s.refused("INVALID_ARGUMENT", "transaction", read_only=True, steps=[step])

@@ -19,7 +19,7 @@ def waiting_calls_and_scans_leave_room_for_renewals(s):
     def held(call):
         released.wait()
         if call.name == SCAN:
-            return [call.response_type(rows=[dict(key=s.key, version=1)], read_version=2)]
+            return [call.response_type(count=1, read_version=2)]
         return [call.response_type(changed=True, version=2)]
     s.connect([s.add_node(streams_max=streams_max)], timeout_ms=60000, attempt_timeout_ms=30000,
               silence_timeout_ms=30000)
@@ -91,7 +91,7 @@ def waiting_calls_work_at_a_distance(s):
     s.direct.ok("KvService/Set", key=s.key, value=b"b", **own)
     same(s.take(1)[0].value, b"b")
 
-    s.call("subscribe", prefix=s.prefix, after=version, **own)
+    s.call("subscribe", prefix=s.prefix, after_version=version, **own)
     same(until(lambda: s.take(1)[0].changes, "the change")[0].value, b"b")
 
     s.call("log_read", follow=True, from_offset=0, **stream)
