@@ -58,6 +58,8 @@ struct ReadPlan {
   uint64_t at_least_version = 0;
   // Any replica answers at once, however far it lags. This suits rows that never change.
   bool any_state = false;
+  // It takes too long for the store's turn even if its rows are in memory, so a job executes it.
+  bool is_long = false;
 };
 
 // Says what a row means to subscribers and watchers.

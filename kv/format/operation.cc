@@ -35,6 +35,8 @@ constexpr OperationRow kRows[] = {
      Family::kPairs,
      {kWrite, kOfClients, kOneSequence, kReturnsValues, kTombstones}},
     {Operation::kBatch, Family::kPairs, {kWrite, kOfClients, kTombstones}},
+    {Operation::kBatchRead, Family::kPairs, {kOfClients, kManyRows}},
+    {Operation::kIntervalStep, Family::kPairs, {kWrite, kOfClients, kTombstones}},
 
     {Operation::kTxnRead, Family::kTransactions, {kOfClients, kManyRows}},
     {Operation::kCommit, Family::kTransactions, {kWrite, kOfClients, kReturnsValues, kTombstones}},

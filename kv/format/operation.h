@@ -38,6 +38,8 @@ enum class Operation : uint8_t {
   kClientLeaseEnd = 27,
   // It has no body. Its response is empty unless more clients are due.
   kSessionSweep = 28,
+  kIntervalStep = 29,  // The body is an IntervalStep [T-127].
+  kBatchRead = 30,     // This read has a BatchRequest with `at` as its body.
   // These belong to kv/log.
   kLogRead = 8,
   kLogAppend = 48,

@@ -62,7 +62,8 @@ bool NeedsHistory(const RangeScope& scope, uint64_t at) { return at != 0 && at <
 
 // The first value that ended after `at` is the only one that may have lived then.
 absl::StatusOr<std::optional<OwnedRow>> ReadOldValue(const RangeScope& scope, absl::string_view key,
-                                                     uint64_t at, const Engine& engine) {
+                                                     uint64_t at, const Engine& engine,
+                                                     bool head_only) {
   const std::string first = HistoryKey(scope.collection_id, key, at + 1);
   const std::unique_ptr<EngineIterator> rows =
       engine.NewIterator(first, HistoryEnd(scope.collection_id, KeyAfter(key)));
@@ -71,10 +72,12 @@ absl::StatusOr<std::optional<OwnedRow>> ReadOldValue(const RangeScope& scope, ab
   if (!rows->Valid()) return std::optional<OwnedRow>();
   RowView view;
   bool deleted = false;
-  if (absl::Status status = DecodeHistoryRow(rows->value(), &view, &deleted); !status.ok())
-    return status;
+  const absl::string_view bytes = BytesToScan(*rows, head_only);
+  if (absl::Status status = DecodeHistoryRow(bytes, &view, &deleted); !status.ok()) return status;
   if (view.version > at) return std::optional<OwnedRow>();
-  return std::optional<OwnedRow>(Own(view, std::string(rows->value())));
+  OwnedRow row = Own(view, std::string(bytes));
+  row.unread_bytes = rows->value_size() - bytes.size();
+  return std::optional<OwnedRow>(std::move(row));
 }
 
 // Walks over the keys that have history rows, or had them recently. It seeks past the versions of
@@ -180,6 +183,7 @@ class RowScanner {
 
   // The first key is always handled, so that every scan gets further.
   bool IsTired() const {
+    if (scan_.rows_max != 0 && rows_ >= scan_.rows_max) return true;
     const uint64_t history = history_.has_value() ? history_->steps() : 0;
     return !first_ && steps_ + data_->passed() + history > scan_.passes_max;
   }
@@ -231,6 +235,11 @@ class RowScanner {
       return status;
     // A row that has expired at the horizon is garbage, which no scan will ever show again [T-7].
     if (empty_from_.has_value() && !row.ExpiredAt(HorizonOf(scope_))) NoteEmpty();
+    if (scan_.rows_max != 0) {
+      // A value in a blob file costs nothing to pass.
+      const uint64_t steps = StepsOf(key.size() + data_->value_size());
+      rows_ += steps > 1 && data_->value_checksum().has_value() ? StepsOf(key.size()) : steps;
+    }
     Offer(key, row);
     if (!stopped_) data_->Next();
     return absl::OkStatus();
@@ -261,6 +270,7 @@ class RowScanner {
   // While this is set, only deleted rows and garbage lie between it and `data_`.
   std::optional<std::string> empty_from_;
   uint64_t steps_ = 0;  // Counts the rows that did not live at the version.
+  uint64_t rows_ = 0;   // Counts towards RowScan::rows_max.
   bool first_ = true;
   bool visited_ = false;
   bool stopped_ = false;
@@ -371,7 +381,7 @@ absl::StatusOr<RowRead> ReadRowAt(const RangeScope& scope, absl::string_view key
   absl::StatusOr<std::optional<OwnedRow>> row =
       head_only ? TakeHead(engine.GetHead(data_key)) : TakeWhole(engine.Get(data_key));
   if (row.ok() && NeedsHistory(scope, at) && (!row->has_value() || (*row)->version > at)) {
-    row = ReadOldValue(scope, key, at, engine);
+    row = ReadOldValue(scope, key, at, engine, head_only);
   }
   if (!row.ok()) return row.status();
   if (!row->has_value() || (*row)->ExpiredAt(version)) return read;

@@ -101,6 +101,8 @@ struct RowScan {
   // If this is not null, the deleted span before the first row is recorded there and later skipped.
   EmptySpans* empty = nullptr;
   bool heads_only = false;  // Payloads are cut short, so that no blob file is read [T-115].
+  // Unless this is 0, ScanRowsAt stops after about so many rows. A large one counts as several.
+  uint64_t rows_max = 0;
 };
 struct RowScanEnd {
   std::optional<Outcome> refusal;  // If this is set, the rows that were visited do not count.

@@ -46,6 +46,7 @@ absl::StatusOr<absl::Cord> SubBatch(const absl::Cord& request, absl::Span<const 
     AppendBytesField(2, id, &head);
   }
   AppendNumberField(3, parsed.read_index ? 2 : 0, &head);
+  AppendNumberField(6, parsed.at, &head);
   absl::Cord batch(head);
   for (uint32_t index : indexes) {
     if (index >= parsed.operations.size()) {

@@ -19,9 +19,10 @@ absl::StatusOr<RequestFields> ScanFields(const absl::Cord& request) {
   ParsedScan scan;
   absl::Status status = ParseScan(request, &scan);
   if (!status.ok()) return status;
-  if (scan.without_waiters) {
-    return absl::InvalidArgumentError(absl::StrCat(
-        "field ", kWithoutWaitersField, " of ScanRequest is only for nodes: leave it out"));
+  if (scan.without_waiters || scan.large_slice) {
+    return absl::InvalidArgumentError(
+        absl::StrCat("field ", scan.large_slice ? kLargeSliceField : kWithoutWaitersField,
+                     " of ScanRequest is only for nodes: leave it out"));
   }
   const CordBytes bytes(request);
   RequestFields fields;
@@ -97,12 +98,13 @@ absl::StatusOr<RequestFields> FieldsOf(const absl::Cord& request, const ParsedRe
   fields.staleness_max_ms = parsed.staleness_max_ms;
   fields.at_least_version = parsed.at_least_version;
   fields.may_be_early = !parsed.wants_quorum;
+  fields.has_newer_fields = parsed.has_newer_fields;
   fields.lease_id = parsed.operations[0].lease_id;
   fields.operations = static_cast<uint32_t>(parsed.operations.size());
   fields.request_bytes = request.size();
   for (const ParsedOperation& one : parsed.operations) {
     if (one.kind != Operation::kGet) fields.mutates = true;
-    if (one.kind != Operation::kSet) fields.may_be_early = false;
+    if (one.kind != Operation::kSet || one.keep_expiry) fields.may_be_early = false;
     fields.key_bytes_max = std::max(fields.key_bytes_max, one.key.size);
     fields.value_bytes_max =
         std::max({fields.value_bytes_max, one.value.size, one.expected_value.size});

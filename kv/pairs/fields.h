@@ -31,14 +31,15 @@ struct RequestFields {
   std::string last_key;
   uint32_t operations = 1;  // The number of operations, if the request is a batch.
 
-  // These fields of a get, a scan or a single write are 0 or false if they are not given.
+  // These fields are 0 or false if they are not given.
   uint64_t at = 0;
   uint64_t staleness_max_ms = 0;
   bool snapshot = false;  // The front end must replace it by `at`.
   uint64_t lease_id = 0;  // The front end must turn such a write into a transaction.
   uint64_t at_least_version = 0;
-  // The request holds only sets, and does not ask for DURABILITY_QUORUM [C-15].
+  // The request holds only sets without `keep_expiry`, and does not ask for a quorum [C-15].
   bool may_be_early = false;
+  bool has_newer_fields = false;  // See ParsedRequest.
 
   // CheckLimits uses these sizes.
   uint64_t request_bytes = 0;

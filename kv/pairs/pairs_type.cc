@@ -67,7 +67,8 @@ class Pairs final : public CollectionType {
     }
     LeaderOnlyAck answer{"", parsed.operations.size(), {}, ListOwnIds(parsed)};
     for (const ParsedOperation& operation : parsed.operations) {
-      if (operation.kind != Operation::kSet || operation.lease_id != 0) return std::nullopt;
+      if (operation.kind != Operation::kSet || operation.lease_id != 0 || operation.keep_expiry)
+        return std::nullopt;
       answer.response += one;
       answer.positions.push_back(operation.position);
     }
@@ -75,19 +76,21 @@ class Pairs final : public CollectionType {
   }
 
   ReadPlan PlanRead(Operation operation, const absl::Cord& body) const override {
-    if (operation == Operation::kGet) {
+    if (operation != Operation::kScan) {
       ParsedRequest get;
       if (!ParseRequest(operation, body, &get).ok()) return {};
       return {get.at, get.staleness_max_ms, get.at_least_version};
     }
     ParsedScan scan;
     if (!ParseScan(body, &scan).ok()) return {};
-    return {scan.at, scan.staleness_max_ms, scan.at_least_version};
+    return {scan.at, scan.staleness_max_ms, scan.at_least_version, /*any_state=*/false,
+            /*is_long=*/scan.large_slice};
   }
 
   absl::StatusOr<Outcome> Read(const RangeScope& scope, Operation operation, const absl::Cord& body,
                                const Engine& engine) const override {
     if (operation == Operation::kGet) return Get(scope, body, engine);
+    if (operation == Operation::kBatchRead) return ReadBatch(scope, body, engine);
     return ScanPage(scope, scope.start, scope.end, body, engine, scope.scan_passes_max,
                     scope.empty_spans);
   }

@@ -226,30 +226,33 @@ absl::Status ParseSingle(Operation kind, WireReader reader, ParsedRequest* parse
 }
 
 // Parses the message in the oneof of a BatchOperation.
-absl::Status ParseInner(WireReader reader, ParsedOperation* operation) {
+absl::Status ParseInner(WireReader reader, ParsedOperation* operation, bool* has_newer_fields) {
   int expectations = 0;
   FieldSet seen;
   while (reader.Next()) {
     const uint32_t field = reader.field();
-    if (field > 8) return UnknownField("BatchOperation", field);
+    if (field > 10) return UnknownField("BatchOperation", field);
     if (!seen.Add(field)) return Repeated("BatchOperation", field);
-    if (field == 7 && operation->kind == Operation::kSet) {
-      return absl::InvalidArgumentError(
-          "a batch takes no keep_expiry: use Set or Commit for that key");
-    }
-    if (!ParseOperationField(reader, operation, &expectations)) {
+    const bool is_cas = operation->kind == Operation::kCas;
+    if (IsNumber(reader) &&
+        ((field == 7 && operation->kind == Operation::kSet) || (field == 10 && is_cas))) {
+      operation->keep_expiry = reader.number() != 0;
+      *has_newer_fields = true;
+    } else if (field > 8 || !ParseOperationField(reader, operation, &expectations)) {
       return UnknownField("an operation of BatchOperation", field);
     }
   }
   if (!reader.ok()) return Malformed("BatchOperation");
   if (operation->lease_id != 0) {
-    return absl::InvalidArgumentError("a batch takes no lease_id: use Set or Commit for that key");
+    return absl::InvalidArgumentError(
+        "a batch takes no lease_id, because only a transaction can attach a key to a lease: use "
+        "Set, Pipeline or Commit for that key");
   }
   return CheckOperation(*operation, expectations);
 }
 
 absl::Status ParseBatchOperation(WireReader reader, ParsedOperation* operation,
-                                 std::vector<RequestId>* own_ids) {
+                                 ParsedRequest* batch) {
   static constexpr Operation kKinds[] = {Operation::kNone, Operation::kGet, Operation::kSet,
                                          Operation::kCas, Operation::kDelete};
   FieldSet seen;
@@ -258,7 +261,7 @@ absl::Status ParseBatchOperation(WireReader reader, ParsedOperation* operation,
     if (field >= 1 && field <= 4 && IsBytes(reader)) {
       if (operation->kind != Operation::kNone) return Repeated("BatchOperation", field);
       operation->kind = kKinds[field];
-      absl::Status status = ParseInner(reader.Message(), operation);
+      absl::Status status = ParseInner(reader.Message(), operation, &batch->has_newer_fields);
       if (!status.ok()) return status;
     } else if (field == 5 && IsNumber(reader)) {
       if (!seen.Add(field)) return Repeated("BatchOperation", field);
@@ -267,7 +270,7 @@ absl::Status ParseBatchOperation(WireReader reader, ParsedOperation* operation,
       }
       operation->position = static_cast<uint32_t>(reader.number());
     } else if (field == kOwnIdField && IsBytes(reader) && seen.Add(field)) {
-      absl::Status status = ParseRequestId(reader.Message(), &own_ids->emplace_back());
+      absl::Status status = ParseRequestId(reader.Message(), &batch->own_ids.emplace_back());
       if (!status.ok()) return status;
     } else {
       return UnknownField("BatchOperation", field);
@@ -287,7 +290,7 @@ absl::Status ParseBatch(const absl::Cord& request, ParsedRequest* parsed) {
   while (reader.Next()) {
     const uint32_t field = reader.field();
     absl::Status status;
-    if (field <= 5 && field != 4 && !seen.Add(field)) return Repeated("BatchRequest", field);
+    if (field <= 6 && field != 4 && !seen.Add(field)) return Repeated("BatchRequest", field);
     if (field == 1 && IsBytes(reader)) {
       parsed->collection = reader.span();
     } else if (field == 2 && IsBytes(reader)) {
@@ -297,13 +300,16 @@ absl::Status ParseBatch(const absl::Cord& request, ParsedRequest* parsed) {
     } else if (field == 4 && IsBytes(reader)) {
       ParsedOperation& operation = parsed->operations.emplace_back();
       operation.message = reader.span();
-      status = ParseBatchOperation(reader.Message(), &operation, &parsed->own_ids);
+      status = ParseBatchOperation(reader.Message(), &operation, parsed);
       operation.own_ids = static_cast<uint32_t>(parsed->own_ids.size());
       if (operation.position == 0 && operation.own_ids == 0) {
         operation.position = static_cast<uint32_t>(parsed->operations.size() - 1);
       }
     } else if (field == 5 && IsNumber(reader)) {
       status = ParseDurability(reader, parsed);
+    } else if (field == 6 && IsNumber(reader)) {
+      parsed->at = reader.number();
+      parsed->has_newer_fields = true;
     } else if (field == kShareField && IsNumber(reader)) {
       parsed->share_bytes = static_cast<uint32_t>(reader.number());
     } else {
@@ -318,7 +324,27 @@ absl::Status ParseBatch(const absl::Cord& request, ParsedRequest* parsed) {
   if (parsed->operations.empty()) {
     return absl::InvalidArgumentError("the batch has no operations: it needs at least 1");
   }
-  return absl::OkStatus();
+  if (parsed->at == 0) return absl::OkStatus();
+  for (const ParsedOperation& operation : parsed->operations) {
+    if (operation.kind == Operation::kGet) continue;
+    return absl::InvalidArgumentError(
+        "a batch with `at` reads the past, so it may only get: send the writes in another batch");
+  }
+  return CheckReadPoint(parsed->at, /*staleness_max_ms=*/0, /*snapshot=*/false, parsed->read_index,
+                        /*at_least_version=*/0);
+}
+
+absl::Status CheckScanOptions(const ParsedScan& scan) {
+  if (scan.each_page && (scan.at != 0 || scan.snapshot)) {
+    return absl::InvalidArgumentError(
+        "at and snapshot read all pages at one version: leave each_page out with them");
+  }
+  if (scan.count_only && (scan.limit != 0 || scan.reverse)) {
+    return absl::InvalidArgumentError(
+        "count_only counts all keys of the interval: leave limit and reverse out with it");
+  }
+  return CheckReadPoint(scan.at, scan.staleness_max_ms, scan.snapshot, scan.read_index,
+                        scan.at_least_version);
 }
 
 }  // namespace
@@ -373,6 +399,11 @@ absl::Status ParseRequest(Operation operation, const absl::Cord& request, Parsed
       return ParseSingle(operation, WireReader(request), parsed, commit);
     case Operation::kBatch:
       return ParseBatch(request, parsed);
+    case Operation::kBatchRead: {
+      const absl::Status status = ParseBatch(request, parsed);
+      if (!status.ok() || parsed->at != 0) return status;
+      return absl::InvalidArgumentError("a batch without `at` must go through the log");
+    }
     default:
       return absl::InvalidArgumentError(
           absl::StrCat("operation ", static_cast<int>(operation), " has no keys of the kv type"));
@@ -399,13 +430,13 @@ absl::Status ParseScan(const absl::Cord& request, ParsedScan* parsed) {
   WireReader reader(request);
   while (reader.Next()) {
     const uint32_t field = reader.field();
-    if (field == kWithoutWaitersField) {
-      parsed->without_waiters = true;
+    if (field == kWithoutWaitersField || field == kLargeSliceField) {
+      (field == kLargeSliceField ? parsed->large_slice : parsed->without_waiters) = true;
       continue;
     }
     const bool is_bytes = field <= 3;
     // The node has replaced field 14, the prefix, by bounds.
-    if (field == 14 || field > 15 || (is_bytes ? !IsBytes(reader) : !IsNumber(reader))) {
+    if (field == 14 || field > 16 || (is_bytes ? !IsBytes(reader) : !IsNumber(reader))) {
       return UnknownField("ScanRequest", field);
     }
     if (!seen.Add(field)) return Repeated("ScanRequest", field);
@@ -454,15 +485,12 @@ absl::Status ParseScan(const absl::Cord& request, ParsedScan* parsed) {
       case 15:
         parsed->each_page = reader.number() != 0;
         break;
+      case 16:
+        parsed->count_only = reader.number() != 0;
+        break;
     }
   }
-  if (!reader.ok()) return Malformed("ScanRequest");
-  if (parsed->each_page && (parsed->at != 0 || parsed->snapshot)) {
-    return absl::InvalidArgumentError(
-        "at and snapshot read all pages at one version: leave each_page out with them");
-  }
-  return CheckReadPoint(parsed->at, parsed->staleness_max_ms, parsed->snapshot, parsed->read_index,
-                        parsed->at_least_version);
+  return reader.ok() ? CheckScanOptions(*parsed) : Malformed("ScanRequest");
 }
 
 }  // namespace rasputin::kv

@@ -29,6 +29,9 @@ inline constexpr uint32_t kOwnIdField = 85;
 // [T-29] With this field of a ScanRequest, a node has a range leave out the waiters of locks. No
 // client may send it.
 inline constexpr uint32_t kWithoutWaitersField = 85;
+// [T-126] With this field of a ScanRequest, a node has a range count a large slice in a job. No
+// client may send it.
+inline constexpr uint32_t kLargeSliceField = 86;
 // [T-115] With this field of a BatchRequest, a node gives a range its share of the answer's bytes.
 // A get beyond that has only its value's size as its result, in this field of BatchResult. No
 // client may send it.
@@ -46,6 +49,7 @@ struct ParsedOperation {
   uint64_t expected_version = 0;
   uint64_t expires_after_ms = 0;  // Used by kSet and kCas.
   uint64_t lease_id = 0;          // Used by kSet and kCas, but not in a batch.
+  bool keep_expiry = false;       // Used by kSet and kCas, but only in a batch.
   // The operation's position in the client's batch, which is added to RequestId.sequence.
   uint32_t position = 0;
   uint32_t own_ids = 0;  // So many of ParsedRequest::own_ids have begun. The last one applies.
@@ -56,11 +60,13 @@ struct ParsedRequest {
   ByteSpan collection;
   std::optional<RequestId> request_id;
   bool read_index = false;
-  uint64_t at = 0;  // Only a single get has this and the next two.
-  uint64_t staleness_max_ms = 0;
+  uint64_t at = 0;                // Only a get or a batch of gets has this.
+  uint64_t staleness_max_ms = 0;  // Only a single get has this and the next.
   uint64_t at_least_version = 0;
   bool wants_quorum = false;            // The request asks for DURABILITY_QUORUM.
   std::optional<uint32_t> share_bytes;  // See kShareField.
+  // The batch has the field `at` or `keep_expiry`, even if only with its default value.
+  bool has_newer_fields = false;
   absl::InlinedVector<ParsedOperation, 1> operations;
   std::vector<RequestId> own_ids;
 };
@@ -79,6 +85,8 @@ struct ParsedScan {
   ByteSpan end;
   uint64_t limit = 0;
   bool keys_only = false;
+  bool count_only = false;
+  bool large_slice = false;
   bool reverse = false;
   bool without_waiters = false;
   uint64_t page_rows_max = 0;
@@ -90,7 +98,7 @@ struct ParsedScan {
   uint64_t at_least_version = 0;
 };
 
-// `operation` must be kGet, kSet, kCas, kDelete or kBatch. `*parsed` must be newly constructed.
+// `operation` must be kGet, kSet, kCas, kDelete, kBatch or kBatchRead. `*parsed` must be new.
 // Without `commit`, its fields count as unknown, so that no range ever accepts them.
 absl::Status ParseRequest(Operation operation, const absl::Cord& request, ParsedRequest* parsed,
                           ParsedCommitFields* commit = nullptr);

@@ -47,6 +47,42 @@ Page PageOf(absl::string_view start, absl::string_view end, const absl::Cord& re
 
 constexpr uint64_t kReservedBytesMax = 64 << 10;
 
+absl::StatusOr<RowScanEnd> ListRowsOfPage(const RangeScope& scope, const ParsedScan& scan,
+                                          const Page& page, const RowScan& keys,
+                                          const Engine& engine, std::string* encoded) {
+  uint64_t rows = 0;
+  uint64_t waiters = 0;
+  return (scan.reverse ? ScanRowsInReverse : ScanRowsAt)(
+      scope, keys, engine, [&](absl::string_view key, const RowView& row) {
+        if (rows == page.rows_max) return false;
+        if (scan.without_waiters && IsWaiterRow(key, row.lease_id))
+          return waiters++ <= keys.passes_max;
+        if (!AddScanRow(key, row, scan.keys_only, page.bytes_max, encoded)) return false;
+        if (++rows == 1 && encoded->size() < kReservedBytesMax) {
+          // The other rows are probably like the first, and growing the page would copy it.
+          encoded->reserve(std::min((page.rows_max + 1) * encoded->size(), kReservedBytesMax));
+        }
+        return true;
+      });
+}
+
+// [T-126] The answer has the same size for any number of rows, so only the work bounds a slice.
+absl::StatusOr<RowScanEnd> CountRowsOfPage(const RangeScope& scope, const ParsedScan& scan,
+                                           RowScan keys, const Engine& engine,
+                                           std::string* encoded) {
+  if (scan.large_slice) keys.passes_max *= kLargeSliceFactor;
+  keys.rows_max = kCountedRowsPerPass * keys.passes_max;
+  keys.heads_only = true;
+  uint64_t count = 0;
+  absl::StatusOr<RowScanEnd> stop =
+      ScanRowsAt(scope, keys, engine, [&](absl::string_view key, const RowView& row) {
+        if (!scan.without_waiters || !IsWaiterRow(key, row.lease_id)) ++count;
+        return true;
+      });
+  AddScanCount(count, encoded);
+  return stop;
+}
+
 }  // namespace
 
 absl::StatusOr<Outcome> ScanPage(const RangeScope& scope, absl::string_view start,
@@ -66,21 +102,11 @@ absl::StatusOr<Outcome> ScanPage(const RangeScope& scope, absl::string_view star
   const Page page = PageOf(start, end, request, scan);
   RangeScope read_scope = scope;
   if (scan.staleness_max_ms != 0) read_scope.clock = 0;
+  const RowScan keys{page.begin, page.end, scan.at, passes_max, empty, scan.keys_only};
   std::string encoded;
-  uint64_t rows = 0;
-  uint64_t waiters = 0;
-  absl::StatusOr<RowScanEnd> stop = (scan.reverse ? ScanRowsInReverse : ScanRowsAt)(
-      read_scope, {page.begin, page.end, scan.at, passes_max, empty, scan.keys_only}, engine,
-      [&](absl::string_view key, const RowView& row) {
-        if (rows == page.rows_max) return false;
-        if (scan.without_waiters && IsWaiterRow(key, row.lease_id)) return waiters++ <= passes_max;
-        if (!AddScanRow(key, row, scan.keys_only, page.bytes_max, &encoded)) return false;
-        if (++rows == 1 && encoded.size() < kReservedBytesMax) {
-          // The other rows are probably like the first, and growing the page would copy it.
-          encoded.reserve(std::min((page.rows_max + 1) * encoded.size(), kReservedBytesMax));
-        }
-        return true;
-      });
+  absl::StatusOr<RowScanEnd> stop =
+      scan.count_only ? CountRowsOfPage(read_scope, scan, keys, engine, &encoded)
+                      : ListRowsOfPage(read_scope, scan, page, keys, engine, &encoded);
   if (!stop.ok()) return stop.status();
   if (stop->refusal.has_value()) return *std::move(stop->refusal);
   std::optional<std::string>& resume_key = stop->resume_key;

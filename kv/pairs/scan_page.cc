@@ -14,6 +14,7 @@ constexpr uint32_t kMore = 2;
 constexpr uint32_t kResumeKey = 3;
 constexpr uint32_t kCovered = 4;
 constexpr uint32_t kReadVersion = 5;
+constexpr uint32_t kCountedKeys = 6;
 
 // Returns the encoded size of a field with this many bytes. An empty field is not encoded.
 uint64_t FieldSize(uint64_t bytes) { return bytes == 0 ? 0 : 1 + VarintSize(bytes) + bytes; }
@@ -34,6 +35,10 @@ bool AddScanRow(absl::string_view key, const RowView& row, bool keys_only, uint6
   if (row.expires != 0) AppendNumberField(4, row.expires, page);
   if (row.lease_id != 0) AppendNumberField(5, row.lease_id, page);
   return true;
+}
+
+void AddScanCount(uint64_t count, std::string* page) {
+  AppendNumberField(kCountedKeys, count, page);
 }
 
 void EndScanPage(const std::optional<std::string>& resume_key, uint64_t read_version,
@@ -57,6 +62,10 @@ absl::StatusOr<ScanPageSummary> SummarizeScanPage(const absl::Cord& page) {
         well_formed = is_bytes;
         ++summary.rows;
         break;
+      case kCountedKeys:
+        well_formed = reader.type() == WireType::kVarint;
+        summary.rows += reader.number();
+        break;
       case kMore:
         well_formed = reader.type() == WireType::kVarint;
         summary.more = reader.number() != 0;
@@ -75,6 +84,22 @@ absl::StatusOr<ScanPageSummary> SummarizeScanPage(const absl::Cord& page) {
     return absl::DataLossError("the range answered with something that is no page of a scan");
   }
   return summary;
+}
+
+void ReplaceRowsByCount(absl::Cord* page) {
+  const CordBytes bytes(*page);
+  std::string rest;
+  uint64_t rows = 0;
+  WireReader reader(*page);
+  for (uint64_t begin = reader.offset(); reader.Next(); begin = reader.offset()) {
+    if (reader.field() == kRows) {
+      ++rows;
+    } else {
+      bytes.AppendTo({begin, reader.offset() - begin}, &rest);
+    }
+  }
+  AddScanCount(rows, &rest);
+  *page = std::move(rest);
 }
 
 void SetMore(absl::string_view resume_key, absl::Cord* page) {

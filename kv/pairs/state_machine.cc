@@ -15,6 +15,7 @@
 #include "kv/history/row_writer.h"
 #include "kv/locks/lock_table.h"
 #include "kv/pairs/batch_division.h"
+#include "kv/pairs/interval_step.h"
 #include "kv/pairs/request_parser.h"
 #include "kv/pairs/response.h"
 #include "kv/range_state/apply_once.h"
@@ -35,6 +36,20 @@ Outcome RefuseRest() {
       OutcomeCode::kResourceExhausted,
       absl::StrCat(api::PhraseOf(api::Reason::kBatchTooLarge), kKeptBytesMax >> 20,
                    " MiB of old values to the history: send this operation again; not executed"));
+}
+
+Outcome RefuseKeepingNoExpiry() {
+  return Refuse(OutcomeCode::kFailedPrecondition,
+                "the key of a write with keep_expiry does not exist or has expired, so it has no "
+                "expiry to keep, and was not written: also give the time to live of a new key, or "
+                "write it without keep_expiry");
+}
+
+// Returns whether the operation is refused if its key is absent. That is remembered as an empty
+// response, which such an operation has in no other case.
+bool NeedsExpiryToKeep(const ParsedOperation& operation) {
+  return operation.keep_expiry && operation.expires_after_ms == 0 &&
+         (operation.kind == Operation::kSet || operation.expectation == Expectation::kAbsent);
 }
 
 Outcome Answer(absl::Cord response) {
@@ -122,6 +137,9 @@ class CommandApplier {
     if (parsed_.operations[0].lease_id != 0) {
       return Refuse(OutcomeCode::kInvalidArgument,
                     "a set with a lease_id must reach its range as a transaction: use Commit");
+    }
+    if (parsed_.at != 0) {
+      return Refuse(OutcomeCode::kInvalidArgument, "a request with `at` is a read, not a command");
     }
     if (scope_.locks != nullptr && MeetsLock()) return RefuseLocked();
     sessions_.DeferSaving();
@@ -216,6 +234,7 @@ class CommandApplier {
           .Add(operation.expected_version)
           .Add(bytes_, operation.expected_value);
     }
+    if (operation.keep_expiry) fingerprint.Add(uint64_t{1});
     return fingerprint.value();
   }
 
@@ -253,21 +272,41 @@ class CommandApplier {
 
   // [H-22] A successful compare-and-set is remembered without its value, which a repeat brings.
   Outcome WithOwnValue(const ParsedOperation& operation, Outcome repeat) const {
+    if (repeat.code == OutcomeCode::kOk && repeat.response.empty() && NeedsExpiryToKeep(operation))
+      return RefuseKeepingNoExpiry();
     if (operation.kind == Operation::kCas && repeat.code == OutcomeCode::kOk) {
       CompleteCasResponse(bytes_.Sub(operation.value), &repeat.response);
     }
     return repeat;
   }
 
-  absl::Status Put(const ParsedOperation& operation, absl::string_view key) {
-    const RowHeader header{
-        command_.version,
-        ExpiresAt(VersionAfter(command_.version, sessions_.LeadMs()), operation.expires_after_ms)};
+  // `old` is the key's row. It is only needed with `keep_expiry`.
+  absl::Status Put(const ParsedOperation& operation, absl::string_view key,
+                   const std::optional<OwnedRow>& old) {
+    RowHeader header{command_.version, ExpiresAt(VersionAfter(command_.version, sessions_.LeadMs()),
+                                                 operation.expires_after_ms)};
+    if (operation.keep_expiry && old.has_value()) {
+      header.expires = old->expires;
+      header.lease_id = old->lease_id;
+    }
     return rows_.Put(key, header, bytes_, operation.value);
   }
 
+  // A late duplicate must not write a key that has been made since its client saw the refusal.
+  Outcome RefuseAbsentKey(const ParsedOperation& operation) {
+    Remember(operation, "");
+    return RefuseKeepingNoExpiry();
+  }
+
   absl::StatusOr<Outcome> Set(const ParsedOperation& operation, absl::string_view key) {
-    if (absl::Status status = Put(operation, key); !status.ok()) return status;
+    std::optional<OwnedRow> old;
+    if (operation.keep_expiry) {
+      absl::StatusOr<std::optional<OwnedRow>> row = reader_.Read(key, command_.version, 0);
+      if (!row.ok()) return row.status();
+      old = *std::move(row);
+      if (!old.has_value() && NeedsExpiryToKeep(operation)) return RefuseAbsentKey(operation);
+    }
+    if (absl::Status status = Put(operation, key, old); !status.ok()) return status;
     Remember(operation, set_response_);
     return Answer(absl::Cord(set_response_));
   }
@@ -292,6 +331,7 @@ class CommandApplier {
     absl::StatusOr<std::optional<OwnedRow>> row =
         reader_.Read(key, command_.version, operation.expected_value.size);
     if (!row.ok()) return row.status();
+    if (!row->has_value() && NeedsExpiryToKeep(operation)) return RefuseAbsentKey(operation);
     const bool success = ConditionHolds(operation, *row);
     if (!success && row->has_value() && (*row)->unread_bytes != 0) {
       row = reader_.Read(key, command_.version, std::max(budget, kRememberedValueBytesMax));
@@ -301,7 +341,7 @@ class CommandApplier {
     uint64_t version = command_.version;
     ResponseValue value;
     if (success) {
-      if (absl::Status status = Put(operation, key); !status.ok()) return status;
+      if (absl::Status status = Put(operation, key, *row); !status.ok()) return status;
       value.bytes = bytes_.Sub(operation.value);
     } else {
       found = row->has_value();
@@ -366,6 +406,8 @@ absl::StatusOr<Outcome> Apply(const RangeScope& scope, const Command& command,
     case Operation::kDelete:
     case Operation::kBatch:
       return CommandApplier(scope, command, edits).Run();
+    case Operation::kIntervalStep:
+      return ApplyIntervalStep(scope, command, edits);
     default:
       return absl::InternalError(absl::StrCat("operation ", static_cast<int>(command.operation),
                                               " is not one of the kv type"));

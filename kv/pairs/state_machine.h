@@ -29,7 +29,7 @@ namespace rasputin::kv {
 // holds the encoded response or a refusal. Every replica refuses a malformed body in the same way
 // and changes nothing. An error status means an engine failure, damaged data or an operation of
 // another type, and it stops the replica [H-18]. If any operation meets a lock, the outcome is
-// kLocked and the whole command changes nothing [T-14].
+// kLocked and the whole command changes nothing [T-14]. See interval_step.h for kIntervalStep.
 absl::StatusOr<Outcome> Apply(const RangeScope& scope, const Command& command, IndexedBatch* edits);
 
 // The results of a batch hold at most about this many bytes of values. Beyond that, a get answers
@@ -41,6 +41,11 @@ inline constexpr uint64_t kBatchResponseBytesMax = 16 << 20;
 // ignores `scope.clock`.
 absl::StatusOr<Outcome> Get(const RangeScope& scope, const absl::Cord& request,
                             const Engine& engine);
+
+// Answers a BatchRequest with `at`. If one get is refused like that, the whole batch is. The values
+// keep to kBatchAnswerBytesMax, or to the batch's share [T-115].
+absl::StatusOr<Outcome> ReadBatch(const RangeScope& scope, const absl::Cord& request,
+                                  const Engine& engine);
 
 // These are the defaults and limits for a page of a scan. kPageBytesMax leaves room for three keys
 // that describe the page, so that the response fits the 4 MiB that gRPC clients accept by default.
@@ -57,6 +62,10 @@ constexpr uint64_t PageBytesMax(uint64_t asked) {
 // A page may step over this many deleted entries. At a measured 0.3 us each, that is as much work
 // as a full page of rows.
 inline constexpr uint64_t kPagePassesMax = 2000;
+// [T-126] A page of a count has this many rows for each entry that it may step over, so it takes
+// about a millisecond. A large slice has more of both by this factor.
+inline constexpr uint64_t kCountedRowsPerPass = 2;
+inline constexpr uint64_t kLargeSliceFactor = 16;
 
 // Reads one page of a scan within the range's user keys [start, end). An empty `end` is the end of
 // the collection. The request's `limit`, `page_rows_max` and `page_bytes_max` bound the page, but
@@ -65,7 +74,8 @@ inline constexpr uint64_t kPagePassesMax = 2000;
 //
 // A page also ends before a locked key, and after `passes_max` deleted, expired or later entries,
 // so it may have `more` set and no rows. If `empty` is not null, the deleted span before the first
-// row is recorded there, and later scans skip it.
+// row is recorded there, and later scans skip it. With `count_only`, the page has the number of its
+// rows instead, and the limits of the request do not apply.
 absl::StatusOr<Outcome> ScanPage(const RangeScope& scope, absl::string_view start,
                                  absl::string_view end, const absl::Cord& request,
                                  const Engine& engine, uint64_t passes_max = kPagePassesMax,

@@ -35,6 +35,7 @@ class RowLister {
     const Operation operation = command_.operation;
     switch (FamilyOf(operation)) {
       case Family::kPairs:
+        read_.finds_more = operation == Operation::kIntervalStep;
         AddPairs();
         break;
       case Family::kTransactions:
@@ -85,7 +86,7 @@ class RowLister {
     std::string scratch;
     std::vector<uint32_t> positions;
     for (const ParsedOperation& operation : parsed.operations) {
-      if (operation.kind != Operation::kSet || keeps_history_) {
+      if (operation.kind != Operation::kSet || operation.keep_expiry || keeps_history_) {
         read_.rows.push_back({DataKey(scope_.collection_id, bytes.View(operation.key, &scratch))});
       }
       if (operation.kind != Operation::kGet) positions.push_back(operation.position);

@@ -30,8 +30,10 @@ uint32_t IndexOf(kv::Operation operation) {
     case kv::Operation::kCas:
       return 3;
     case kv::Operation::kDelete:
+    case kv::Operation::kIntervalStep:
       return 4;
     case kv::Operation::kBatch:
+    case kv::Operation::kBatchRead:
       return 5;
     case kv::Operation::kCommit:
     case kv::Operation::kPrepare:

@@ -46,7 +46,8 @@ struct PendingRequest {
   bool refused = false;      // The leadership that was to confirm it has ended.
   bool confirmed = false;    // A read index round has confirmed the leadership.
   bool any_replica = false;  // It names a version or allows staleness, so it needs no lease.
-  // This is set while the read waits for a job, because it needs the disk.
+  bool is_long = false;      // See kv::ReadPlan.
+  // This is set while the read waits for a job, because it is long or needs the disk.
   std::shared_ptr<ColdRead> cold;
 };
 

@@ -53,6 +53,7 @@ void ReplicaReader::Submit(const ClockReading& now, Request request, std::vector
     answers->push_back({request.completion, state_->NotLeader()});
     return;
   }
+  read.is_long = time.is_long;
   read.arrived = now.boot;
   read.waits_until = locks_->DeadlineOf(now, request);
   read.clock = context_->versions->Now();
@@ -161,7 +162,7 @@ std::optional<absl::StatusOr<kv::Outcome>> ReplicaReader::TryRead(
     kv::TrackReads(state_->scope(), &read->request.body);
   kv::EmptySpans* const spans = context_->empty_spans;
   const size_t spans_added = spans == nullptr ? 0 : spans->added();
-  {
+  if (!read->is_long) {
     const kv::NoWait no_wait;
     const kv::ValueWatch watch(kv::ValueWatch::Files::kIfInMemory);
     absl::StatusOr<kv::Outcome> outcome = Execute(*read);
@@ -169,10 +170,10 @@ std::optional<absl::StatusOr<kv::Outcome>> ReplicaReader::TryRead(
       read->cold.reset();
       return outcome;
     }
+    // A refused scan may have missed rows.
+    if (spans != nullptr && spans->added() != spans_added) spans->Clear();
+    context_->loader.OnRefusal(now.boot, state_->descriptor.collection_id());
   }
-  // A refused scan may have missed rows.
-  if (spans != nullptr && spans->added() != spans_added) spans->Clear();
-  context_->loader.OnRefusal(now.boot, state_->descriptor.collection_id());
   if (!context_->read_jobs.Admit(read)) return std::nullopt;
   if (*view == nullptr) {
     *view = std::make_shared<RangeView>(state_->data, *context_->ports->engine, spans,

@@ -131,7 +131,8 @@ void ReplicaState::RecordLoad(const ClockReading& now, const Request& request,
     work.first_key = request.first_key;
     work.last_key = last_key;
   }
-  if (request.operation == kv::Operation::kBatch) {
+  if (request.operation == kv::Operation::kBatch ||
+      request.operation == kv::Operation::kBatchRead) {
     const kv::BatchCount count = kv::CountOperations(request.body);
     work.operations = count.operations;
     work.writes = count.mutations > 0;

@@ -12,6 +12,7 @@
 #include "kv/history/reverse_reader.h"
 #include "kv/log/log_commands.h"
 #include "kv/log/log_keys.h"
+#include "kv/pairs/interval_step.h"
 #include "kv/pairs/request_parser.h"
 #include "range/types/descriptor.h"
 #include "rasputin/storage/v1/txn.pb.h"
@@ -90,7 +91,11 @@ kv::Claims ClaimsOf(const PendingRequest& pending, const kv::LockTable* locks, u
   kv::Claims claims;
   switch (kv::FamilyOf(request.operation)) {
     case kv::Family::kPairs:
-      if (request.operation != Operation::kScan) {
+      if (request.operation == Operation::kIntervalStep) {
+        // A step stops before any other locked key, and the next one begins there.
+        if (std::optional<std::string> key = kv::FirstKeyOfStep(request.body))
+          claims.claims.push_back({LockKind::kWrite, *std::move(key), {}});
+      } else if (request.operation != Operation::kScan) {
         claims.claims = ClaimsOfPairs(request);
       } else if (locks != nullptr) {
         claims.claims = ClaimsOfScan(pending, *locks, floor);

@@ -71,8 +71,10 @@ std::optional<PlainScan> ParsePlainScan(absl::Cord* request) {
   if (!kv::ParseScan(*request, &parsed).ok()) return std::nullopt;
   const bool names_version = parsed.at != 0 || parsed.staleness_max_ms != 0 || parsed.snapshot ||
                              parsed.at_least_version != 0;
-  if (names_version || parsed.reverse || parsed.read_index || parsed.without_waiters)
+  if (names_version || parsed.reverse || parsed.read_index || parsed.count_only ||
+      parsed.without_waiters || parsed.large_slice) {
     return std::nullopt;
+  }
   PlainScan scan;
   scan.collection = bytes.substr(parsed.collection.offset, parsed.collection.size);
   scan.start = bytes.substr(parsed.start.offset, parsed.start.size);

@@ -97,7 +97,8 @@ RangeCall KvBatch::CallForPart(const Indexes& indexes) const {
     kv::SetShare(kv::kBatchAnswerBytesMax * indexes.size() / keys_.size(), &*body);
   RangeCall call =
       KvRangeCall(kv::Operation::kBatch, *std::move(body), *fields, collection_, call_.deadline);
-  call.id = fields_.request_id;  // Unlike the id in the body, this one is masked.
+  // Unlike the id in the body, this one is masked.
+  if (call.id.has_value()) call.id = fields_.request_id;
   call.early = fields_.may_be_early;
   call.maybe_executed = maybe_executed_;
   return call;

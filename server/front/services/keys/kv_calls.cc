@@ -195,13 +195,19 @@ void KvCalls::BeginScan(OpenCall call, uint64_t collection, bool read_index) {
 Task<CallResult> KvCalls::Scan(OpenCall call, kv::v1::ScanRequest request, uint64_t collection,
                                bool read_index) {
   KvScan scan(options_, counters_, router_, scheduler_, calls_, sender_, protections_, inner_, call,
-              std::move(request), collection, read_index);
+              std::move(request), collection, read_index,
+              version_->in_force() >= range::kKeyRangesVersion);
   co_return co_await scan.Run();
 }
 
 Task<CallResult> KvCalls::Batch(OpenCall call, kv::RequestFields fields, uint64_t collection,
                                 uint64_t renames) {
   scheduler_->SetStamp(renames);
+  // An older replica would refuse a command that the others apply.
+  if (fields.has_newer_fields) {
+    const RangeAnswer known = co_await version_->Require(range::kKeyRangesVersion, call.deadline);
+    if (!known.ok()) co_return ToCallResult(known, *router_);
+  }
   KvBatch batch(router_, scheduler_, meta_, calls_, sender_, std::move(call), std::move(fields),
                 collection, version_->in_force() >= range::kBatchSharesVersion);
   co_return co_await batch.Run();

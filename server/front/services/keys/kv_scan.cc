@@ -63,7 +63,7 @@ bool AsksForWaiters(const kv::v1::ScanRequest& scan) {
 KvScan::KvScan(const FrontOptions* options, FrontCounters* counters, api::Router* router,
                Scheduler* scheduler, CallTable* calls, KvSender* sender,
                ProtectedTimestamps* protections, InnerCalls* inner, const OpenCall& call,
-               kv::v1::ScanRequest request, uint64_t collection, bool read_index)
+               kv::v1::ScanRequest request, uint64_t collection, bool read_index, bool ranges_count)
     : options_(options),
       counters_(counters),
       router_(router),
@@ -76,10 +76,14 @@ KvScan::KvScan(const FrontOptions* options, FrontCounters* counters, api::Router
       deadline_(call.deadline),
       collection_(collection),
       each_page_(request.each_page()),
+      counts_(request.count_only()),
       request_(std::move(request)),
       without_waiters_(!AsksForWaiters(request_)),
       read_index_(read_index) {
   request_.clear_each_page();  // A range reads only one page.
+  if (!counts_) return;
+  request_.set_keys_only(true);
+  request_.set_count_only(ranges_count);
 }
 
 Task<CallResult> KvScan::Run() {
@@ -88,10 +92,11 @@ Task<CallResult> KvScan::Run() {
   if (each_page_ || request_.at() != 0 || request_.staleness_max_ms() != 0)
     co_return co_await SendPages();
   if (!keeps_snapshot) {
-    auto whole = co_await ReadAtOnce();
+    auto reading = request_.count_only() ? CountAtOnce() : ReadAtOnce();
+    auto whole = co_await reading;
     if (!whole.ok()) co_return whole.refusal;
     if (whole->has_value()) {
-      calls_->Page(id_, std::move(**whole));
+      Send(std::move(**whole));
       co_return CallResult();
     }
   }
@@ -148,6 +153,23 @@ Task<RefusalOr<std::optional<absl::Cord>>> KvScan::ReadAtOnce() {
   }
   request_.set_limit(limit);
   co_return std::optional<absl::Cord>();
+}
+
+// Only keys can be confirmed, so a small count that one page does not finish lists them.
+Task<RefusalOr<std::optional<absl::Cord>>> KvScan::CountAtOnce() {
+  RefusalOr<Piece> first = co_await ReadChunk();
+  if (!first.ok()) co_return first.refusal;
+  if (first->last) {
+    kv::SetCovered(first->start, first->end, &first->page);
+    co_return std::optional(std::move(first->page));
+  }
+  request_.set_start(first->start);
+  if (read_index_ || first->rows > kv::PageRowsMax(request_.page_rows_max()))
+    co_return std::optional<absl::Cord>();
+  request_.set_count_only(false);
+  auto whole = co_await ReadAtOnce();
+  request_.set_count_only(true);
+  co_return whole;
 }
 
 Task<std::optional<absl::Cord>> KvScan::Confirm(const std::vector<Piece>* pieces) {
@@ -216,7 +238,7 @@ Task<CallResult> KvScan::SendPages() {
     if (piece->rows > 0 || piece->last || scheduler_->now().boot >= reports_at_) {
       reports_at_ = WithinQuarter(scheduler_->now().boot, kScanSilenceMax, deadline_);
       kv::SetCovered(piece->start, piece->end, &piece->page);
-      ready = calls_->Page(id_, std::move(piece->page));
+      ready = Send(std::move(piece->page));
     } else if (!piece->ends_range) {
       ++counters_->empty_pages;
     }
@@ -251,6 +273,7 @@ Task<RefusalOr<KvScan::Piece>> KvScan::ReadChunk() {
     piece.end = request_.start();
     piece.ends_range = api::FullKey(collection_, piece.end) == range.end_key();
   }
+  large_slice_ |= request_.count_only() && more && !piece.ends_range;
   if (!piece.last && request_.limit() != 0) request_.set_limit(request_.limit() - piece.rows);
   co_return piece;
 }
@@ -276,6 +299,7 @@ RangeCall KvScan::CallForPage(std::string full_key) const {
   call.operation = kv::Operation::kScan;
   std::string body = request_.SerializeAsString();
   if (without_waiters_) kv::AppendNumberField(kv::kWithoutWaitersField, 1, &body);
+  if (large_slice_ && request_.count_only()) kv::AppendNumberField(kv::kLargeSliceField, 1, &body);
   call.body = absl::Cord(std::move(body));
   call.first_key = std::move(full_key);
   call.renames = renames_;
@@ -305,6 +329,11 @@ bool KvScan::Advance(const kv::ScanPageSummary& read, const range::RangeDescript
   request_.set_start(std::string(next));
   kv::SetMore(next, page);
   return true;
+}
+
+bool KvScan::Send(absl::Cord page) {
+  if (counts_) kv::ReplaceRowsByCount(&page);
+  return calls_->Page(id_, std::move(page));
 }
 
 Task<> KvScan::AwaitClient() {

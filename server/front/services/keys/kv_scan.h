@@ -24,11 +24,13 @@ namespace rasputin::server {
 
 class KvScan {
  public:
-  // With the deadline Instant::max(), the scan lasts while pages arrive.
+  // With the deadline Instant::max(), the scan lasts while pages arrive. `ranges_count` says
+  // whether all ranges know `count_only`. Otherwise the node counts the keys that they list
+  // [T-126].
   KvScan(const FrontOptions* options, FrontCounters* counters, api::Router* router,
          Scheduler* scheduler, CallTable* calls, KvSender* sender, ProtectedTimestamps* protections,
          InnerCalls* inner, const OpenCall& call, kv::v1::ScanRequest request, uint64_t collection,
-         bool read_index);
+         bool read_index, bool ranges_count);
 
   Task<CallResult> Run();
 
@@ -46,6 +48,8 @@ class KvScan {
   // Returns the whole result as one response, or nullopt if it is too large or has changed while
   // it was read. The request is then as it was.
   Task<RefusalOr<std::optional<absl::Cord>>> ReadAtOnce();
+  // Does the same for a count.
+  Task<RefusalOr<std::optional<absl::Cord>>> CountAtOnce();
   // Joins the pieces, if they all hold at one moment.
   Task<std::optional<absl::Cord>> Confirm(const std::vector<Piece>* pieces);
   // Makes the request read at the version of a new snapshot.
@@ -60,6 +64,8 @@ class KvScan {
   // Takes the page's keys out of the scan's bounds. Returns false if no keys are left.
   bool Advance(const kv::ScanPageSummary& read, const range::RangeDescriptor& range,
                absl::Cord* page);
+  // Returns whether the client is ready for another page.
+  bool Send(absl::Cord page);
   Task<> AwaitClient();
 
   // Begins to protect the rest of the scan at its version, if that is needed.
@@ -82,6 +88,8 @@ class KvScan {
   const uint64_t collection_;
   const uint64_t renames_ = router_->renames();  // See RangeCall.
   const bool each_page_;
+  const bool counts_;            // The client wants a count, whatever the ranges are asked for.
+  bool large_slice_ = false;     // A range has had more to count than fits a small page.
   kv::v1::ScanRequest request_;  // Its bounds and its limit describe what is left.
   const bool without_waiters_;
   bool read_index_;

@@ -79,9 +79,10 @@ uint64_t VersionShown(Operation operation, WireReader answer, uint64_t latest) {
 RangeCall KvRangeCall(Operation operation, absl::Cord request, const kv::RequestFields& fields,
                       uint64_t collection, Instant deadline) {
   RangeCall call;
-  call.operation = operation;
+  const bool reads_past = operation == Operation::kBatch && fields.at != 0;
+  call.operation = reads_past ? Operation::kBatchRead : operation;
   call.body = std::move(request);
-  call.id = fields.request_id;
+  if (!reads_past) call.id = fields.request_id;
   call.first_key = api::FullKey(collection, fields.first_key);
   call.last_key = api::FullKey(collection, fields.last_key);
   call.read_index = fields.read_index;
