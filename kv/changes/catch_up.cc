@@ -4,6 +4,7 @@
 
 #include <glog/logging.h>
 
+#include <algorithm>
 #include <iterator>
 #include <memory>
 #include <optional>
@@ -13,12 +14,18 @@
 #include "kv/collection_type.h"
 #include "kv/format/item_key.h"
 #include "kv/format/key.h"
+#include "kv/history/change_index.h"
+#include "kv/history/window.h"
 
 namespace rasputin::kv {
 namespace {
 
 constexpr uint64_t kAfterAll = ~uint64_t{0};
 constexpr uint64_t kJoinedBytesMax = 32 << 20;
+constexpr int64_t kRaceSteps = 250;
+constexpr int64_t kIndexBytesPerStep = 128;
+// The search of the index ends after this many changes, so that they leave soon. Another follows.
+constexpr uint64_t kIndexedChangesMax = 8192;
 
 uint64_t MemoryOf(const ChangePosition& position) { return 64 + position.key.size(); }
 
@@ -78,7 +85,11 @@ CatchUp::CatchUp(const RangeScope& scope, absl::string_view start, absl::string_
       begin_(from),
       last_read_(from),
       merged_to_(from),
-      end_(ChangePosition::After(checkpoint)) {}
+      end_(ChangePosition::After(checkpoint)) {
+  const uint64_t indexed_since = scope.window == nullptr ? 0 : scope.window->indexed_since();
+  if (indexed_since != 0 && from.version > indexed_since)
+    unsearched_index_ = ChangeIndexSpan(scope.range_id, from.version, end_.version);
+}
 
 uint64_t CatchUp::FirstVersionOf(absl::string_view key) const {
   return key < begin_.key ? begin_.version + 1 : begin_.version;
@@ -88,6 +99,54 @@ void CatchUp::Note(uint64_t version, absl::string_view key) {
   ChangePosition position{version, std::string(key)};
   const uint64_t bytes = MemoryOf(position);
   if (position < end_ && positions_.insert(std::move(position)).second) bytes_ += bytes;
+}
+
+// A narrow interval of a busy range has few rows, and a wide one after a short break few changes.
+absl::Status CatchUp::Search(const Engine& engine, int64_t* steps) {
+  const bool races = unsearched_index_.has_value();
+  const bool in_index = races && index_lead_ <= 0;
+  const int64_t allowed = races ? std::min(*steps, kRaceSteps) : *steps;
+  int64_t left = allowed;
+  const absl::Status status = in_index                          ? SearchIndex(engine, &left)
+                              : stage_ == Stage::kSearchingData ? SearchData(engine, &left)
+                                                                : SearchHistory(engine, &left);
+  *steps -= allowed - left;
+  index_lead_ += in_index ? allowed - left : left - allowed;
+  return status;
+}
+
+absl::Status CatchUp::SearchIndex(const Engine& engine, int64_t* steps) {
+  const absl::string_view start = UserKeyOf(data_.begin);
+  const absl::string_view end = UserKeyOf(data_.end);
+  RowSlice rows(engine, &*unsearched_index_, steps);
+  for (; rows.Valid(); rows.Next()) {
+    const uint64_t version = VersionOfIndexRow(rows.key());
+    if (version > indexed_version_ && indexed_changes_ >= kIndexedChangesMax) {
+      EndBefore(version);
+      return absl::OkStatus();
+    }
+    indexed_version_ = version;
+    const absl::string_view value = rows.value();
+    if (!rows.status().ok()) return rows.status();
+    *steps -= static_cast<int64_t>(value.size()) / kIndexBytesPerStep;
+    const absl::Status status = ForEachIndexedKey(rows.key(), value, [&](absl::string_view key) {
+      if (key < start || (!end.empty() && key >= end) || version < FirstVersionOf(key)) return;
+      Note(version, key);
+      ++indexed_changes_;
+    });
+    if (!status.ok()) return status;
+  }
+  const absl::StatusOr<bool> done = rows.Finish();
+  if (done.value_or(false)) stage_ = Stage::kMerging;
+  return done.status();
+}
+
+void CatchUp::EndBefore(uint64_t version) {
+  end_ = std::min(end_, ChangePosition{version, {}});
+  const auto first = positions_.lower_bound(end_);
+  for (auto at = first; at != positions_.end(); ++at) bytes_ -= MemoryOf(*at);
+  positions_.erase(first, positions_.end());
+  stage_ = Stage::kMerging;
 }
 
 // The data comes first, because a value that is replaced meanwhile moves to the history.
@@ -163,7 +222,7 @@ absl::Status CatchUp::SearchHistory(const Engine& engine, int64_t* steps) {
 }
 
 absl::StatusOr<uint64_t> CatchUp::Load(const Engine& engine, EngineIterator* history,
-                                       KeyChange* change) const {
+                                       bool with_previous, KeyChange* change) const {
   const auto& [version, key] = change->position;
   const absl::StatusOr<std::optional<std::string>> data = engine.Get(DataKey(collection_, key));
   if (!data.ok()) return data.status();
@@ -171,12 +230,13 @@ absl::StatusOr<uint64_t> CatchUp::Load(const Engine& engine, EngineIterator* his
   if (data->has_value()) {
     if (absl::Status status = DecodeRow(**data, &newest); !status.ok()) return status;
   }
-  if (newest.version == version) {
+  bool found = newest.version == version;
+  if (found) {
     if (absl::Status status = Fill(newest, change); !status.ok()) return status;
-    return 0;
+    if (!with_previous) return 0;
+    newest.version = 0;
   }
   const std::string end = HistoryKey(collection_, key, kAfterAll);
-  bool found = false;
   uint64_t next = 0;
   for (history->Seek(HistoryKey(collection_, key, version));; history->Next()) {
     const absl::StatusOr<bool> has_row = HasRowBefore(end, history);
@@ -188,6 +248,7 @@ absl::StatusOr<uint64_t> CatchUp::Load(const Engine& engine, EngineIterator* his
     if (absl::Status status = row.Decode(history->key(), value); !status.ok()) {
       return status;
     }
+    if (with_previous && row.until == version) change->previous = std::string(value);
     if (row.version > version) {
       next = row.version;
     } else if (row.version == version) {
@@ -196,6 +257,8 @@ absl::StatusOr<uint64_t> CatchUp::Load(const Engine& engine, EngineIterator* his
       if (row.deleted) next = row.until;
     } else if (row.deleted) {
       found = change->deleted = true;
+      change->expired = row.ExpiredAt(version);
+      change->transaction = row.deleted_by;
     }
     if (next != 0) break;
   }
@@ -206,6 +269,7 @@ absl::StatusOr<uint64_t> CatchUp::Load(const Engine& engine, EngineIterator* his
 absl::Status CatchUp::Fill(const RowView& row, KeyChange* change) const {
   change->expires = row.expires;
   change->lease_id = row.lease_id;
+  change->transaction = row.transaction;
   if (item_type_ == nullptr) {
     change->value.assign(row.payload.data(), row.payload.size());
     return absl::OkStatus();
@@ -254,9 +318,7 @@ absl::StatusOr<ChangePosition> CatchUp::Read(const Engine& engine, const ChangeP
   last_read_ = from;
   while (stage_ != Stage::kMerging) {
     if (*steps <= 0) return from;
-    const absl::Status status =
-        stage_ == Stage::kSearchingData ? SearchData(engine, steps) : SearchHistory(engine, steps);
-    if (!status.ok()) return status;
+    if (absl::Status status = Search(engine, steps); !status.ok()) return status;
   }
   const auto history = engine.NewPausingIterator(history_.begin, history_.end, 64);
   auto at = positions_.lower_bound(from);
@@ -269,11 +331,11 @@ absl::StatusOr<ChangePosition> CatchUp::Read(const Engine& engine, const ChangeP
     if (RoleOfRow(item_type_, at->key) == RowRole::kWrittenOnce) {
       exists = LoadJoined(engine, &change, steps);
     } else {
-      later = Load(engine, history.get(), &change);
+      later = Load(engine, history.get(), page->parts().previous, &change);
     }
     if (!exists.ok()) return exists.status();
     if (!later.ok()) return later.status();
-    *steps -= kSeekSteps + StepsOfBytes(change.value.size());
+    *steps -= kSeekSteps + StepsOfBytes(change.value.size() + change.previous.size());
     if (*exists && !page->Add(change)) break;
     if (*later != 0) Note(*later, change.position.key);
     at = positions_.upper_bound(change.position);

@@ -2,14 +2,16 @@
 //
 // The rows lie in the order of keys. One search therefore notes where the changes of each key
 // begin. Reading then merges the keys: each change that is read brings in the next one of its key.
-// So time grows with the keys plus the changes, and memory only with the changed keys. Writes may
-// go on between the calls. The class is not thread-safe.
+// So time grows with the keys plus the changes, and memory only with the changed keys. A search of
+// the change index [T-121] runs beside it, and the first to end counts. Writes may go on between
+// the calls. The class is not thread-safe.
 
 #ifndef RASPUTIN_KV_CHANGES_CATCH_UP_H_
 #define RASPUTIN_KV_CHANGES_CATCH_UP_H_
 
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string>
 
 #include "absl/container/btree_set.h"
@@ -54,6 +56,11 @@ class CatchUp {
     uint64_t bytes = 0;
   };
 
+  // Goes on with the search that has had fewer steps.
+  absl::Status Search(const Engine& engine, int64_t* steps);
+  absl::Status SearchIndex(const Engine& engine, int64_t* steps);
+  // Ends the search, which has found all changes below this version.
+  void EndBefore(uint64_t version);
   absl::Status SearchData(const Engine& engine, int64_t* steps);
   // Notes the changes in a row that is written once, which may have been joined from several.
   absl::Status NoteJoined(absl::string_view data_key, absl::string_view value, int64_t* steps);
@@ -64,7 +71,7 @@ class CatchUp {
   void Note(uint64_t version, absl::string_view key);
   // Completes a change of which only the position is set. Returns the version of the key's next
   // change, or 0.
-  absl::StatusOr<uint64_t> Load(const Engine& engine, EngineIterator* history,
+  absl::StatusOr<uint64_t> Load(const Engine& engine, EngineIterator* history, bool with_previous,
                                 KeyChange* change) const;
   absl::Status Fill(const RowView& row, KeyChange* change) const;
   // Works like Load for a row that is written once. Returns false if that was removed.
@@ -76,6 +83,10 @@ class CatchUp {
   const KeySpan history_;
   Stage stage_ = Stage::kSearchingData;
   KeySpan unsearched_;
+  std::optional<KeySpan> unsearched_index_;
+  int64_t index_lead_ = 0;        // The index has had this many more steps than the rows.
+  uint64_t indexed_version_ = 0;  // The last row of the index that was read had this version.
+  uint64_t indexed_changes_ = 0;
   ChangePosition begin_;
   ChangePosition last_read_;  // A reader may repeat its last read, which began here.
   ChangePosition merged_to_;

@@ -2,9 +2,12 @@
 
 #include "kv/changes/change.h"
 
+#include <glog/logging.h>
+
 #include <utility>
 
 #include "kv/format/item_key.h"
+#include "kv/format/key.h"
 #include "kv/format/wire.h"
 #include "rasputin/change/v1/change.pb.h"
 
@@ -13,6 +16,19 @@ namespace {
 
 using Fields = change::v1::Change;
 using change::v1::SubscribeResponse;
+
+std::string EncodePrevious(absl::string_view stored, const ChangeParts& parts) {
+  using change::v1::Previous;
+  RowView row;
+  bool deleted = false;
+  CHECK(DecodeHistoryRow(stored, &row, &deleted).ok());
+  std::string fields;
+  AppendNumberField(Previous::kVersionFieldNumber, row.version, &fields);
+  if (!parts.keys_only) AppendBytesField(Previous::kValueFieldNumber, row.payload, &fields);
+  AppendNumberField(Previous::kExpiresFieldNumber, row.expires, &fields);
+  AppendNumberField(Previous::kLeaseIdFieldNumber, row.lease_id, &fields);
+  return fields;
+}
 
 }  // namespace
 
@@ -30,9 +46,18 @@ bool ChangePage::Add(const KeyChange& change) {
   }
   AppendNumberField(Fields::kVersionFieldNumber, position.version, &fields_);
   AppendNumberField(Fields::kDeletedFieldNumber, change.deleted, &fields_);
-  if (!keys_only_) AppendBytesField(Fields::kValueFieldNumber, change.value, &fields_);
+  if (!parts_.keys_only) AppendBytesField(Fields::kValueFieldNumber, change.value, &fields_);
   AppendNumberField(Fields::kExpiresFieldNumber, change.expires, &fields_);
   AppendNumberField(Fields::kLeaseIdFieldNumber, change.lease_id, &fields_);
+  AppendNumberField(Fields::kExpiredFieldNumber, change.expired, &fields_);
+  if (change.transaction != 0) {
+    Fields more;
+    more.set_transaction(change.transaction);
+    more.AppendToString(&fields_);
+  }
+  if (parts_.previous && !change.previous.empty())
+    AppendBytesField(Fields::kPreviousFieldNumber, EncodePrevious(change.previous, parts_),
+                     &fields_);
   if (!first && bytes_.size() + fields_.size() > bytes_max_) return false;
   AppendBytesField(SubscribeResponse::kChangesFieldNumber, fields_, &bytes_);
   last_version_ = position.version;

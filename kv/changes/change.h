@@ -6,6 +6,7 @@
 #ifndef RASPUTIN_KV_CHANGES_CHANGE_H_
 #define RASPUTIN_KV_CHANGES_CHANGE_H_
 
+#include <compare>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -40,6 +41,17 @@ struct KeyChange {
   std::string value;
   uint64_t expires = 0;
   uint64_t lease_id = 0;
+  uint64_t transaction = 0;
+  bool expired = false;
+  std::string previous{};  // The former data or history row, if it is wanted.
+};
+
+// Says what a reader wants to know of each change.
+struct ChangeParts {
+  bool keys_only = false;
+  bool previous = false;
+
+  friend auto operator<=>(const ChangeParts&, const ChangeParts&) = default;
 };
 
 struct EncodedChange {
@@ -55,22 +67,20 @@ class ChangePage {
   // The page ends with the version in which it reaches `bytes_wanted`. It ends before `bytes_max`
   // even within a version, but its first change always fits. With `item_keys`, each key is
   // encoded as a name and a position.
-  ChangePage(uint64_t bytes_wanted, uint64_t bytes_max, bool keys_only, bool item_keys)
-      : bytes_wanted_(bytes_wanted),
-        bytes_max_(bytes_max),
-        keys_only_(keys_only),
-        item_keys_(item_keys) {}
+  ChangePage(uint64_t bytes_wanted, uint64_t bytes_max, ChangeParts parts, bool item_keys)
+      : bytes_wanted_(bytes_wanted), bytes_max_(bytes_max), parts_(parts), item_keys_(item_keys) {}
 
   // Adds the next change, or returns false if the page is full.
   bool Add(const KeyChange& change);
   // Returns whether the last change that was added has this version.
   bool EndsWith(uint64_t version) const { return version == last_version_; }
+  const ChangeParts& parts() const { return parts_; }
   std::string& bytes() { return bytes_; }
 
  private:
   const uint64_t bytes_wanted_;
   const uint64_t bytes_max_;
-  const bool keys_only_;
+  const ChangeParts parts_;
   const bool item_keys_;
   uint64_t last_version_ = 0;
   std::string bytes_;

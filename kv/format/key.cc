@@ -7,6 +7,7 @@
 
 #include <algorithm>
 #include <cstring>
+#include <utility>
 
 #include "absl/strings/str_cat.h"
 
@@ -18,12 +19,16 @@ constexpr uint8_t kExpiresFlag = 0x01;
 constexpr uint8_t kLeaseFlag = 0x02;
 constexpr uint8_t kFilledFlag = 0x04;
 constexpr uint8_t kSharedFlag = 0x08;
-constexpr uint8_t kDataFlags = kExpiresFlag | kLeaseFlag | kFilledFlag | kSharedFlag;
+constexpr uint8_t kTransactionFlag = 0x10;
+constexpr uint8_t kDataFlags =
+    kExpiresFlag | kLeaseFlag | kFilledFlag | kSharedFlag | kTransactionFlag;
+constexpr uint8_t kDeletedByFlag = 0x40;
 constexpr uint8_t kDeletedFlag = 0x80;
 
 size_t HeaderBytes(uint8_t flags) {
-  return kRowHeaderBytes + ((flags & kExpiresFlag) != 0 ? 8 : 0) +
-         ((flags & kLeaseFlag) != 0 ? 8 : 0);
+  const auto size_of = [flags](uint8_t flag) -> size_t { return (flags & flag) != 0 ? 8 : 0; };
+  return kRowHeaderBytes + size_of(kExpiresFlag) + size_of(kLeaseFlag) + size_of(kTransactionFlag) +
+         size_of(kDeletedByFlag);
 }
 
 absl::Status CutShort(size_t bytes, size_t bytes_min) {
@@ -42,8 +47,14 @@ absl::Status DecodeWithFlags(absl::string_view row, uint8_t allowed, RowView* vi
   const size_t header_bytes = HeaderBytes(flags);
   if (row.size() < header_bytes) return CutShort(row.size(), header_bytes);
   view->version = ReadFixed64(row.substr(2));
-  view->expires = (flags & kExpiresFlag) != 0 ? ReadFixed64(row.substr(kRowHeaderBytes)) : 0;
-  view->lease_id = (flags & kLeaseFlag) != 0 ? ReadFixed64(row.substr(header_bytes - 8)) : 0;
+  size_t next = kRowHeaderBytes;
+  const auto take = [&](uint8_t flag) -> uint64_t {
+    return (flags & flag) != 0 ? ReadFixed64(row.substr(std::exchange(next, next + 8))) : 0;
+  };
+  view->expires = take(kExpiresFlag);
+  view->lease_id = take(kLeaseFlag);
+  view->transaction = take(kTransactionFlag);
+  view->deleted_by = take(kDeletedByFlag);
   view->is_filled = (flags & kFilledFlag) != 0;
   view->is_shared = (flags & kSharedFlag) != 0;
   view->payload = row.substr(header_bytes);
@@ -155,9 +166,10 @@ absl::Status DecodeHistoryKey(absl::string_view key, std::string* user_key, uint
 }
 
 std::string EncodeRowHeader(const RowHeader& header, size_t payload_bytes) {
-  const uint8_t flags = (header.expires != 0 ? kExpiresFlag : 0) |
-                        (header.lease_id != 0 ? kLeaseFlag : 0) |
-                        (header.is_filled ? kFilledFlag : 0) | (header.is_shared ? kSharedFlag : 0);
+  const uint8_t flags =
+      (header.expires != 0 ? kExpiresFlag : 0) | (header.lease_id != 0 ? kLeaseFlag : 0) |
+      (header.is_filled ? kFilledFlag : 0) | (header.is_shared ? kSharedFlag : 0) |
+      (header.transaction != 0 ? kTransactionFlag : 0);
   std::string row;
   row.reserve(HeaderBytes(flags) + payload_bytes);
   row.push_back(kRowFormat);
@@ -165,6 +177,7 @@ std::string EncodeRowHeader(const RowHeader& header, size_t payload_bytes) {
   AppendFixed64(header.version, &row);
   if (header.expires != 0) AppendFixed64(header.expires, &row);
   if (header.lease_id != 0) AppendFixed64(header.lease_id, &row);
+  if (header.transaction != 0) AppendFixed64(header.transaction, &row);
   return row;
 }
 
@@ -172,13 +185,18 @@ absl::Status DecodeRow(absl::string_view row, RowView* view) {
   return DecodeWithFlags(row, kDataFlags, view);
 }
 
-void MarkDeleted(std::string* row) {
+void MarkDeleted(std::string* row, uint64_t transaction) {
   CHECK_GE(row->size(), kRowHeaderBytes);
-  (*row)[1] = static_cast<char>((*row)[1] | kDeletedFlag);
+  const auto flags = static_cast<uint8_t>((*row)[1]);
+  (*row)[1] = static_cast<char>(flags | kDeletedFlag | (transaction != 0 ? kDeletedByFlag : 0));
+  if (transaction == 0) return;
+  std::string field;
+  AppendFixed64(transaction, &field);
+  row->insert(HeaderBytes(flags), field);
 }
 
 absl::Status DecodeHistoryRow(absl::string_view row, RowView* view, bool* deleted) {
-  absl::Status status = DecodeWithFlags(row, kDataFlags | kDeletedFlag, view);
+  absl::Status status = DecodeWithFlags(row, kDataFlags | kDeletedFlag | kDeletedByFlag, view);
   *deleted = status.ok() && (row[1] & kDeletedFlag) != 0;
   return status;
 }

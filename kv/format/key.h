@@ -71,26 +71,28 @@ struct RowHeader {
   uint64_t expires = 0;   // The row is absent from this version on [T-24]. 0 means never.
   uint64_t lease_id = 0;  // The row ends with this client lease. 0 means that it has none.
   // [C-57] These are for cells.
-  bool is_filled = false;  // A fill has written all its plain values.
-  bool is_shared = false;  // It is filled, but a sender has given it points too.
+  bool is_filled = false;    // A fill has written all its plain values.
+  bool is_shared = false;    // It is filled, but a sender has given it points too.
+  uint64_t transaction = 0;  // Names the transaction that wrote the row [T-122], or is 0.
 
   bool ExpiredAt(uint64_t at) const { return expires != 0 && expires <= at; }
 };
 
-// A data row is {format, flags, version, payload}. Flags announce `expires` and `lease_id`, which
-// then follow the version. Without them, this many bytes precede the payload.
+// A data row is {format, flags, version, payload}. Flags announce `expires`, `lease_id` and
+// `transaction`, which then follow the version. Without them, this many bytes precede the payload.
 inline constexpr size_t kRowHeaderBytes = 10;
 // Returns the start of a row, with the capacity for a payload of `payload_bytes`.
 std::string EncodeRowHeader(const RowHeader& header, size_t payload_bytes);
 
 struct RowView : RowHeader {
   absl::string_view payload;
+  uint64_t deleted_by = 0;  // In a history row, this names the transaction that deleted it.
 };
 // Returns DATA_LOSS if the row is malformed or has a newer format.
 absl::Status DecodeRow(absl::string_view row, RowView* view);
 
 // A history row is the former data row. This flags it as deleted at `until`, not replaced.
-void MarkDeleted(std::string* row);
+void MarkDeleted(std::string* row, uint64_t transaction = 0);
 // Works like DecodeRow. `view->version` is the version that wrote the old value.
 absl::Status DecodeHistoryRow(absl::string_view row, RowView* view, bool* deleted);
 

@@ -33,6 +33,8 @@ inline constexpr uint8_t kSessionQueueEntryRow = 0x11;
 inline constexpr uint8_t kSessionClientRow = 0x12;
 inline constexpr uint8_t kSessionOutcomeRow = 0x13;
 inline constexpr uint8_t kSessionRowsEnd = 0x20;
+// See kv/history/change_index.h.
+inline constexpr uint8_t kChangeIndexRow = 0x30;
 
 }  // namespace rasputin::kv
 

@@ -12,12 +12,16 @@ namespace rasputin::kv {
 
 class ChangeSink {
  public:
-  // Reports a write or a deletion. For a deletion, only `row.version` is set. The views end with
-  // the call. A resolve reports a version below the floor, so versions need not rise.
+  // Reports a write or a deletion. For a deletion, only the version and the transaction are set.
+  // The views end with the call. A resolve reports a version below the floor, so versions need not
+  // rise.
   //
   // While the window is open, each pair of version and key comes at most once, exactly as the data
   // and history rows show it afterwards. While it is closed, every single write is reported.
-  virtual void OnChange(absl::string_view user_key, const RowView& row, bool deleted) = 0;
+  //
+  // `before` is the key's former row. It is empty if there was none, or the window is closed.
+  virtual void OnChange(absl::string_view user_key, const RowView& row, bool deleted,
+                        absl::string_view before) = 0;
 
  protected:
   ~ChangeSink() = default;

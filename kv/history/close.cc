@@ -8,11 +8,14 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <utility>
 
 #include "absl/status/status.h"
 #include "absl/strings/string_view.h"
 #include "kv/format/key.h"
+#include "kv/history/change_index.h"
 #include "kv/history/row_reader.h"
+#include "kv/history/row_writer.h"
 #include "kv/history/window.h"
 #include "kv/history/window_state.h"
 #include "kv/locks/lock_table.h"
@@ -28,6 +31,8 @@ constexpr uint64_t kReleasedGraceMs = 10'000;
 // A range remembers for at least this long that protected timestamps were ended. That outlasts any
 // snapshot's promise.
 constexpr uint64_t kEndRememberedMs = 12 * 60'000;
+// Each deleted span slows the engine's reads a little, so the change index is trimmed rarely.
+constexpr uint64_t kTrimPeriodMs = 5 * 60'000;
 
 bool MayYield(const Hold& hold, uint64_t version) {
   return hold.has_readers() && VersionAfter(hold.in_use_until(), kReleasedGraceMs) <= version;
@@ -90,6 +95,8 @@ void ChangeWindow(const RangeScope& scope, const storage::v1::CloseCommand& clos
   holds.erase(std::remove_if(holds.begin(), holds.end(),
                              [version](const Hold& hold) { return hold.until() <= version; }),
               holds.end());
+  const bool may_index = close.indexes() && scope.item_type == nullptr;
+  if (may_index && row.indexed_since() == 0) row.set_indexed_since(version);
 }
 
 bool Owns(const RangeScope& scope, absl::string_view engine_key, absl::string_view user_key) {
@@ -111,43 +118,75 @@ void DeleteOldValues(const RangeScope& scope, const std::string& key, bool with_
   }
 }
 
+// Deletes the garbage that forms a span: a whole history, or the start of the change index [T-121].
+void DeleteOldChanges(const RangeScope& scope, uint64_t horizon, IndexedBatch* batch) {
+  storage::v1::Window& row = scope.window->Edit().row;
+  const uint64_t last_end = std::min(row.history_until(), scope.floor);
+  if (last_end == 0) return;
+  if (last_end <= horizon) {
+    batch->DeleteRange(HistoryKey(scope.collection_id, scope.start, 0),
+                       HistoryEnd(scope.collection_id, scope.end));
+    if (row.indexed_since() != 0) TrimChangeIndex(scope.range_id, batch);
+    row.clear_history_until();
+  } else if (row.indexed_since() != 0 &&
+             VersionAfter(row.indexed_since(), kTrimPeriodMs) <= horizon) {
+    TrimChangeIndex(scope.range_id, batch, horizon + 1);
+    row.set_indexed_since(horizon);
+  }
+}
+
 // The row is read again, because the key may have been set since the leader looked.
-absl::Status DeleteIfExpired(const RangeScope& scope, const std::string& key, uint64_t horizon,
-                             IndexedBatch* batch) {
-  if (!Owns(scope, key, UserKeyOf(key))) return absl::OkStatus();
-  const absl::StatusOr<std::optional<ValueHead>> head = batch->GetHead(key);
+absl::Status DeleteIfExpired(const RangeScope& scope, absl::string_view key, uint64_t version,
+                             RowWriter* writer, IndexedBatch* batch) {
+  std::string data_key = DataKey(scope.collection_id, key);
+  if (!Owns(scope, data_key, key)) return absl::OkStatus();
+  const absl::StatusOr<std::optional<ValueHead>> head = batch->GetHead(data_key);
   if (!head.ok() || !head->has_value()) return head.status();
   RowView row;
   if (absl::Status status = DecodeRow((*head)->bytes, &row); !status.ok()) return status;
-  if (!row.ExpiredAt(horizon)) return absl::OkStatus();
-  batch->Delete(key);
-  if (scope.removal_version != nullptr) {
-    *scope.removal_version = std::max(*scope.removal_version, row.expires);
+  if (!scope.window->Indexes(version)) {
+    if (!row.ExpiredAt(scope.window->Horizon(version))) return absl::OkStatus();
+    batch->Delete(std::move(data_key));
+    if (scope.removal_version != nullptr)
+      *scope.removal_version = std::max(*scope.removal_version, row.expires);
+    return absl::OkStatus();
   }
+  // [T-123] The resolve of a lock may have a lower version, at which the row still lived.
+  const bool is_locked = scope.locks != nullptr && scope.locks->BlocksRead(key) != nullptr;
+  if (row.ExpiredAt(version) && !is_locked) return writer->Remove(key, version);
+  if (row.expires == 0) return absl::OkStatus();
+  WindowState& state = scope.window->Edit();
+  state.row.set_expiring_until(std::max(state.row.expiring_until(), version + 1));
+  if (state.expiries.has_value())
+    state.expiries->Add(std::max(row.expires, version + 1), key, (*head)->size);
   return absl::OkStatus();
 }
 
-absl::Status DeleteGarbage(const RangeScope& scope, const storage::v1::Garbage& garbage,
-                           uint64_t horizon, IndexedBatch* batch) {
+absl::Status DeleteGarbage(const RangeScope& scope, const storage::v1::CloseCommand& close,
+                           uint64_t version, IndexedBatch* batch) {
+  const storage::v1::Garbage& garbage = close.garbage();
+  const uint64_t horizon = scope.window->Horizon(version);
   const std::string data_prefix = DataKey(scope.collection_id, "");
+  // The writer adds its history rows last, so the deletion of a span cannot take them along.
+  RowWriter writer(scope, version, batch);
   for (const std::string& key : garbage.rows()) {
     if (key.compare(0, data_prefix.size(), data_prefix) != 0) {
       DeleteOldValues(scope, key, /*with_older=*/false, horizon, batch);
-    } else if (absl::Status status = DeleteIfExpired(scope, key, horizon, batch); !status.ok()) {
-      return status;
+      continue;
     }
+    absl::Status status = DeleteIfExpired(scope, UserKeyOf(key), version, &writer, batch);
+    if (!status.ok()) return status;
+  }
+  for (const std::string& key : close.expired()) {
+    absl::Status status = DeleteIfExpired(scope, key, version, &writer, batch);
+    if (!status.ok()) return status;
   }
   for (const std::string& key : garbage.runs()) {
     DeleteOldValues(scope, key, /*with_older=*/true, horizon, batch);
   }
-  WindowState& state = scope.window->Edit();
-  if (state.row.expiring_until() <= garbage.expired_to()) state.row.clear_expiring_until();
-  const uint64_t last_end = std::min(state.row.history_until(), scope.floor);
-  if (last_end != 0 && last_end <= horizon) {
-    batch->DeleteRange(HistoryKey(scope.collection_id, scope.start, 0),
-                       HistoryEnd(scope.collection_id, scope.end));
-    state.row.clear_history_until();
-  }
+  storage::v1::Window& row = scope.window->Edit().row;
+  if (row.expiring_until() <= garbage.expired_to()) row.clear_expiring_until();
+  DeleteOldChanges(scope, horizon, batch);
   return absl::OkStatus();
 }
 
@@ -179,7 +218,7 @@ absl::StatusOr<Outcome> ApplyClose(const RangeScope& scope, const Command& comma
     window.SetStart(scope.range_id, {HistoryStart::Cause::kSwapped, floor}, batch);
   if (!window.empty() || close.hold().duration_ms() != 0 || close.retention().duration_ms() != 0) {
     ChangeWindow(scope, close, floor);
-    absl::Status status = DeleteGarbage(scope, close.garbage(), window.Horizon(floor), batch);
+    absl::Status status = DeleteGarbage(scope, close, floor, batch);
     if (!status.ok()) return status;
     if (close.has_garbage()) window.Edit().sweep_next = close.garbage().next();
     window.Save(scope.range_id, batch);

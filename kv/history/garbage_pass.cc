@@ -20,6 +20,7 @@ namespace {
 // This many old values of one key are deleted as a span. Many short spans would slow all reads.
 constexpr int kRunRowsMin = 256;
 constexpr uint64_t kCommandBytesMax = 1 << 20;
+constexpr uint64_t kExpiryStepsMax = 1000;
 // A pass that finds no garbage still tells the replicas how far it is, about once a second.
 constexpr int kSilentSlicesMax = 200;
 
@@ -35,8 +36,11 @@ bool IsHistoryDue(const WindowState& state, uint64_t horizon, uint64_t floor) {
   return state.row.history_until() != 0 && state.history.IsDue(horizon, floor);
 }
 
-bool IsDataDue(const WindowState& state, uint64_t horizon, uint64_t floor) {
-  return state.row.expiring_until() != 0 && state.data.IsDue(horizon, floor);
+bool IsDataDue(const RangeScope& scope, uint64_t floor) {
+  const WindowState& state = *StateOf(scope);
+  if (state.row.expiring_until() == 0) return false;
+  return state.data.IsDue(scope.window->ExpiryBound(floor), floor) ||
+         (state.expiries.has_value() && !state.expiries->IsCompleteAt(floor));
 }
 
 // Sorts the rows of one slice into garbage and forecast.
@@ -45,6 +49,8 @@ class SliceReader {
   explicit SliceReader(GarbagePass::Search* search)
       : collection_id_(search->collection_id),
         horizon_(search->horizon),
+        queues_below_(search->queues_below),
+        expiring_(&search->expiring),
         forecast_(&search->forecast),
         garbage_(search->close.mutable_garbage()) {}
 
@@ -82,6 +88,9 @@ class SliceReader {
       AddGarbage(rows->key());
     } else if (row.expires != 0) {
       forecast_->AddEnding(row.expires, horizon_, steps);
+      if (row.expires < queues_below_)
+        expiring_->push_back(
+            {row.expires, std::string(UserKeyOf(rows->key())), rows->value_size()});
     } else {
       forecast_->AddLasting(steps);
     }
@@ -112,6 +121,8 @@ class SliceReader {
 
   const uint64_t collection_id_;
   const uint64_t horizon_;
+  const uint64_t queues_below_;
+  std::vector<ExpiryQueue::Row>* const expiring_;
   GarbageForecast* const forecast_;
   storage::v1::Garbage* const garbage_;
   uint64_t bytes_ = 0;
@@ -132,7 +143,37 @@ bool IsSweepDue(const RangeScope& scope, uint64_t clock) {
   if (row.ended_before() != 0 && row.ended_until() <= floor) return true;
   if (!row.holds().empty() && !scope.window->IsOpen(floor)) return true;
   if (row.history_until() != 0 && row.history_until() <= horizon) return true;
-  return IsHistoryDue(*state, horizon, floor) || IsDataDue(*state, horizon, floor);
+  if (state->expiries.has_value() && state->expiries->HasExpiredAt(clock)) return true;
+  return IsHistoryDue(*state, horizon, floor) || IsDataDue(scope, floor);
+}
+
+// The queue stays while the window is open, so that short subscriptions do not each cost a pass.
+bool WantsExpiryQueue(const RangeScope& scope) {
+  if (!scope.window->Indexes(scope.floor)) return false;
+  const WindowState& state = *StateOf(scope);
+  const auto has_subscribers = [](const auto& hold) { return hold.readers().subscriptions() > 0; };
+  return state.row.expiring_until() != 0 &&
+         (state.expiries.has_value() || std::ranges::any_of(state.row.holds(), has_subscribers));
+}
+
+void SizeExpiryQueue(const RangeScope& scope, uint64_t bytes_max) {
+  WindowState* const state = StateOf(scope);
+  if (state == nullptr) return;
+  if (bytes_max == 0) return state->expiries.reset();
+  if (!state->expiries.has_value()) state->expiries.emplace();
+  state->expiries->Resize(bytes_max);
+}
+
+GarbagePass::Slice GarbagePass::TakeExpired(const RangeScope& scope, uint64_t clock) {
+  WindowState* const state = StateOf(scope);
+  if (state == nullptr || !state->expiries.has_value()) return {};
+  storage::v1::CloseCommand close;
+  for (uint64_t steps = 0; steps < kExpiryStepsMax && state->expiries->HasExpiredAt(clock);) {
+    ExpiryQueue::Row row = state->expiries->Pop();
+    steps += StepsOf(row.key.size() + row.bytes);
+    close.add_expired(std::move(row.key));
+  }
+  return {absl::Cord(close.SerializeAsString()), static_cast<uint64_t>(close.expired_size())};
 }
 
 uint64_t TakeStepsWritten(const RangeScope& scope) {
@@ -144,17 +185,19 @@ void GarbagePass::Advance(const RangeScope& scope) {
   WindowState& state = *StateOf(scope);
   const uint64_t id = scope.collection_id;
   const uint64_t horizon = HorizonOf(scope);
+  const uint64_t expired = scope.window->ExpiryBound(scope.floor);
   // A stage that has resumed has not counted all rows, so it stays due.
   if (stage_ == Stage::kHistory && is_whole_) state.history.Complete(scope.floor);
   if (stage_ == Stage::kData && is_whole_) {
     state.data.Complete(scope.floor);
     // A last pass must clear the bound, even if the rows behind it were overwritten.
-    state.data.AddEnding(std::max(state.row.expiring_until(), horizon + 1), horizon, 1);
+    state.data.AddEnding(std::max(state.row.expiring_until(), expired + 1), expired, 1);
+    if (state.expiries.has_value()) state.expiries->EndFill();
   }
-  first_horizon_ = horizon;
+  first_horizon_ = expired;
   KeySpan data = {DataKey(id, scope.start),
                   scope.end.empty() ? DataEnd(id) : DataKey(id, scope.end)};
-  const bool is_data_due = stage_ < Stage::kData && IsDataDue(state, horizon, scope.floor);
+  const bool is_data_due = stage_ < Stage::kData && IsDataDue(scope, scope.floor);
   const bool resumes_data = is_data_due && LiesWithin(state.sweep_next, data);
   if (stage_ < Stage::kHistory && !resumes_data && IsHistoryDue(state, horizon, scope.floor)) {
     Enter(Stage::kHistory, {HistoryKey(id, scope.start, 0), HistoryEnd(id, scope.end)},
@@ -163,6 +206,7 @@ void GarbagePass::Advance(const RangeScope& scope) {
   } else if (is_data_due) {
     Enter(Stage::kData, std::move(data), state.sweep_next);
     state.data.Reset();
+    if (state.expiries.has_value() && is_whole_) state.expiries->BeginFill();
   } else {
     stage_ = Stage::kDone;
   }
@@ -191,7 +235,17 @@ std::optional<GarbagePass::Search> GarbagePass::Begin(const RangeScope& scope, u
   if (StateOf(scope) == nullptr) stage_ = Stage::kDone;
   if (!done() && left_.begin >= left_.end) Advance(scope);
   if (done()) return std::nullopt;
-  return Search{scope.collection_id, HorizonOf(scope), steps_max, left_, {}, {}};
+  const std::optional<ExpiryQueue>& queue = StateOf(scope)->expiries;
+  const uint64_t horizon =
+      stage_ == Stage::kData ? scope.window->ExpiryBound(scope.floor) : HorizonOf(scope);
+  return Search{scope.collection_id,
+                horizon,
+                queue.has_value() ? queue->limit() : 0,
+                steps_max,
+                left_,
+                {},
+                {},
+                {}};
 }
 
 GarbagePass::Slice GarbagePass::End(const RangeScope& scope, Search search) {
@@ -200,6 +254,9 @@ GarbagePass::Slice GarbagePass::End(const RangeScope& scope, Search search) {
   if (state == nullptr) return slice;
   left_ = std::move(search.left);
   (stage_ == Stage::kData ? state->data : state->history).Add(search.forecast);
+  for (const ExpiryQueue::Row& row : search.expiring) {
+    if (state->expiries.has_value()) state->expiries->Add(row.expires, row.key, row.bytes);
+  }
   storage::v1::Garbage& garbage = *search.close.mutable_garbage();
   // If the bound were cleared at once, each single expiring row would cost a pass over all others.
   const uint64_t bound = VersionAfter(state->row.expiring_until(), state->data.WaitMs());

@@ -11,11 +11,13 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/strings/cord.h"
 #include "kv/engine/engine.h"
+#include "kv/history/expiry_queue.h"
 #include "kv/history/garbage_forecast.h"
 #include "kv/range_state/range_scope.h"
 #include "rasputin/storage/v1/history.pb.h"
@@ -26,6 +28,11 @@ namespace rasputin::kv {
 bool IsSweepDue(const RangeScope& scope, uint64_t clock);
 // Returns how many steps the writes since the last call have added to later passes.
 uint64_t TakeStepsWritten(const RangeScope& scope);
+
+// [T-123] Returns whether the leader should know which rows of the range expire next.
+bool WantsExpiryQueue(const RangeScope& scope);
+// Gives the range such a queue of this size, or with 0 takes it away.
+void SizeExpiryQueue(const RangeScope& scope, uint64_t bytes_max);
 
 class GarbagePass {
  public:
@@ -40,12 +47,17 @@ class GarbagePass {
     absl::Status Run(const Engine& engine);
 
     uint64_t collection_id = 0;
-    uint64_t horizon = 0;
+    uint64_t horizon = 0;       // For data rows, this is Window::ExpiryBound.
+    uint64_t queues_below = 0;  // Rows that expire earlier are wanted for the queue.
     uint64_t steps_max = 0;
     KeySpan left;
     storage::v1::CloseCommand close;
     GarbageForecast forecast;  // It counts the rows that are no garbage yet.
+    std::vector<ExpiryQueue::Row> expiring;
   };
+
+  // Takes rows that have expired by the version `clock` from the range's queue, for one command.
+  static Slice TakeExpired(const RangeScope& scope, uint64_t clock);
 
   // Reads about `steps_max` rows, and at least one. The command of the slice before must have been
   // applied. An error means an engine failure or damage [H-18].
@@ -65,7 +77,7 @@ class GarbagePass {
 
   Stage stage_ = Stage::kNew;
   KeySpan left_;                // The stage has yet to read these keys.
-  uint64_t first_horizon_ = 0;  // The horizon when the stage began.
+  uint64_t first_horizon_ = 0;  // The bound of expiries when the stage began.
   bool is_whole_ = false;       // The stage began at its first row.
   int silent_slices_ = 0;       // This many slices in a row have had no command.
 };

@@ -10,6 +10,7 @@
 
 #include "absl/status/statusor.h"
 #include "kv/format/key.h"
+#include "kv/history/change_index.h"
 #include "kv/history/window.h"
 #include "kv/history/window_state.h"
 
@@ -48,13 +49,16 @@ void RewindWindow(const RangeScope& scope, uint64_t to, uint64_t expiring_until,
                      HistoryEnd(scope.collection_id, scope.end));
   WindowState& state = scope.window->Edit();
   state.row.set_since(to);
+  if (state.row.indexed_since() != 0) {
+    TrimChangeIndex(scope.range_id, batch);
+    state.row.set_indexed_since(to);
+  }
   state.row.clear_holds();
   state.row.clear_ended_before();
   state.row.clear_ended_until();
   state.row.clear_history_until();
   state.row.set_expiring_until(expiring_until);
-  state.history.Reset();
-  state.data.Reset();
+  state.ForgetRows();
   scope.window->Save(scope.range_id, batch);
 }
 

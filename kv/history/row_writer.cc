@@ -6,6 +6,8 @@
 
 #include <algorithm>
 
+#include "api/base/random/splitmix64.h"
+#include "kv/history/change_index.h"
 #include "kv/history/change_sink.h"
 #include "kv/history/garbage_forecast.h"
 #include "kv/history/window.h"
@@ -43,9 +45,9 @@ void NoteEnding(const RangeScope& scope, Space space, uint64_t end, uint64_t hor
   scope.window->Save(scope.range_id, batch);
 }
 
-RowHeader WithLife(RowHeader header) {
-  if (header.ExpiredAt(header.version)) header.expires = header.version + 1;
-  return header;
+ExpiryQueue* ExpiriesOf(const RangeScope& scope) {
+  WindowState* const state = scope.window->state();
+  return state->expiries.has_value() ? &*state->expiries : nullptr;
 }
 
 }  // namespace
@@ -61,11 +63,14 @@ void GiveUpHistory(const RangeScope& scope, uint64_t command_version, IndexedBat
   scope.window->Save(scope.range_id, batch);
 }
 
-RowWriter::RowWriter(const RangeScope& scope, uint64_t command_version, IndexedBatch* batch)
+RowWriter::RowWriter(const RangeScope& scope, uint64_t command_version, IndexedBatch* batch,
+                     uint64_t attempt)
     : scope_(scope),
       command_version_(command_version),
       batch_(batch),
       keeps_history_(scope.window != nullptr && scope.window->IsOpen(command_version)),
+      indexes_(keeps_history_ && scope.window->indexed_since() != 0),
+      attempt_(indexes_ ? attempt : 0),
       horizon_(keeps_history_ ? scope.window->Horizon(command_version) : command_version) {}
 
 void RowWriter::MindFullDisk() {
@@ -81,11 +86,31 @@ void RowWriter::MindFullDisk() {
 
 RowWriter::~RowWriter() {
   if (kept_bytes_ > 0) MindFullDisk();
-  for (auto& [id, change] : changes_) Finish(id.second, id.first, std::move(change));
+  for (auto next = changes_.begin(); next != changes_.end();) {
+    const uint64_t version = next->first.first;
+    ChangeIndexRow index(scope_.range_id, version);
+    for (; next != changes_.end() && next->first.first == version; ++next) {
+      const std::string& key = next->first.second;
+      if (Finish(key, version, std::move(next->second)) && indexes_) index.Add(key);
+    }
+    if (index.empty() || version <= horizon_) continue;
+    NoteEnding(scope_, Space::kHistory, version, horizon_, /*row_bytes=*/0, batch_);
+    index.Write(batch_);
+  }
+}
+
+uint64_t RowWriter::TransactionAt(uint64_t version) const {
+  return attempt_ == 0 ? 0 : api::SplitMix64(api::SplitMix64(attempt_) ^ version) | 1;
+}
+
+RowHeader RowWriter::Complete(RowHeader header) const {
+  if (header.ExpiredAt(header.version)) header.expires = header.version + 1;
+  header.transaction = TransactionAt(header.version);
+  return header;
 }
 
 absl::Status RowWriter::Put(absl::string_view key, RowHeader header, absl::string_view payload) {
-  header = WithLife(header);
+  header = Complete(header);
   std::string row = EncodeRowHeader(header, payload.size());
   row.append(payload.data(), payload.size());
   return PutRow(key, header, std::move(row));
@@ -93,7 +118,7 @@ absl::Status RowWriter::Put(absl::string_view key, RowHeader header, absl::strin
 
 absl::Status RowWriter::Put(absl::string_view key, RowHeader header, const CordBytes& bytes,
                             ByteSpan payload) {
-  header = WithLife(header);
+  header = Complete(header);
   std::string row = EncodeRowHeader(header, payload.size);
   bytes.AppendTo(payload, &row);
   return PutRow(key, header, std::move(row));
@@ -107,8 +132,10 @@ absl::Status RowWriter::PutRow(absl::string_view key, const RowHeader& header, s
     NoteRemoval();
     if (scope_.window != nullptr) {
       // A late resolve may write a row that has expired, behind a pass that is under way.
-      const uint64_t end = std::max(header.expires, horizon_ + 1);
-      NoteEnding(scope_, Space::kData, end, horizon_, key.size() + row.size(), batch_);
+      const uint64_t bound = indexes_ ? command_version_ : horizon_;
+      const uint64_t end = std::max(header.expires, bound + 1);
+      NoteEnding(scope_, Space::kData, end, bound, key.size() + row.size(), batch_);
+      if (ExpiryQueue* queue = ExpiriesOf(scope_)) queue->Add(header.expires, key, row.size());
     }
   }
   if (scope_.read_sets != nullptr) scope_.read_sets->OnWrite(key);
@@ -134,7 +161,7 @@ absl::Status RowWriter::Remove(absl::string_view key, uint64_t version) {
 
 absl::Status RowWriter::Record(absl::string_view key, uint64_t version, absl::string_view after) {
   if (!keeps_history_) {
-    Report(key, version, after);
+    Report(key, version, after, /*before=*/"");
     return absl::OkStatus();
   }
   const auto [place, is_first] = changes_.try_emplace({version, std::string(key)});
@@ -147,30 +174,39 @@ absl::Status RowWriter::Record(absl::string_view key, uint64_t version, absl::st
       return before.status();
     }
     change.before = *std::move(before);
-    if (change.before.has_value()) kept_bytes_ += change.before->bytes.size();
+    if (change.before.has_value()) {
+      kept_bytes_ += change.before->bytes.size();
+      if (ExpiryQueue* queue = ExpiriesOf(scope_)) queue->Remove(change.before->expires, key);
+    }
   }
   change.deletes = after.empty();
   if (scope_.changes != nullptr) change.after = std::string(after);
   return absl::OkStatus();
 }
 
-void RowWriter::Finish(absl::string_view key, uint64_t version, NetChange change) {
+bool RowWriter::Finish(absl::string_view key, uint64_t version, NetChange change) {
   std::optional<OwnedRow>& before = change.before;
-  const bool existed = before.has_value() && !before->ExpiredAt(version);
-  if (existed || !change.deletes) Report(key, version, change.after);
+  // [T-123] Where expiries are logged, subscribers have a row until a change takes it from them.
+  const bool existed = before.has_value() && (indexes_ || !before->ExpiredAt(version));
+  const bool is_seen = existed || !change.deletes;
+  if (is_seen) Report(key, version, change.after, before ? before->bytes : absl::string_view());
   // The version of a resolve may lie below the horizon, where nobody can read the old value.
-  if (!before.has_value() || version <= horizon_ || before->ExpiredAt(horizon_)) return;
-  if (existed && change.deletes) MarkDeleted(&before->bytes);
+  if (!before.has_value() || version <= horizon_ || (!indexes_ && before->ExpiredAt(horizon_)))
+    return is_seen;
+  if (existed && change.deletes) MarkDeleted(&before->bytes, TransactionAt(version));
   NoteEnding(scope_, Space::kHistory, version, horizon_, key.size() + before->bytes.size(), batch_);
   batch_->Put(HistoryKey(scope_.collection_id, key, version), std::move(before->bytes));
+  return is_seen;
 }
 
-void RowWriter::Report(absl::string_view key, uint64_t version, absl::string_view after) const {
+void RowWriter::Report(absl::string_view key, uint64_t version, absl::string_view after,
+                       absl::string_view before) const {
   if (scope_.changes == nullptr) return;
   RowView row;
   row.version = version;
+  row.transaction = TransactionAt(version);
   if (!after.empty()) CHECK(DecodeRow(after, &row).ok());
-  scope_.changes->OnChange(key, row, /*deleted=*/after.empty());
+  scope_.changes->OnChange(key, row, /*deleted=*/after.empty(), before);
 }
 
 void RowWriter::NoteRemoval() const {

@@ -1,9 +1,9 @@
 // Writes and deletes users' rows for one command. Every such write goes through this class.
 //
-// While the window is open, it moves old values to the history [T-5]. While it is closed, a put
-// reads nothing. It also tells the scope's sink and read sets, and raises its removal version. It
-// does not look at locks. Keys are user keys. An error means an engine failure or damage [H-18].
-// Not thread-safe.
+// While the window is open, it moves old values to the history [T-5], and adds to the change index
+// [T-121]. While it is closed, a put reads nothing. It also tells the scope's sink and read sets,
+// and raises its removal version. It does not look at locks. Keys are user keys. An error means an
+// engine failure or damage [H-18]. Not thread-safe.
 
 #ifndef RASPUTIN_KV_HISTORY_ROW_WRITER_H_
 #define RASPUTIN_KV_HISTORY_ROW_WRITER_H_
@@ -35,8 +35,10 @@ void GiveUpHistory(const RangeScope& scope, uint64_t command_version, IndexedBat
 
 class RowWriter {
  public:
-  // `scope` and `batch` must outlive the writer.
-  RowWriter(const RangeScope& scope, uint64_t command_version, IndexedBatch* batch);
+  // `scope` and `batch` must outlive the writer. `attempt` is 0 unless transactions write. It tells
+  // them from all others with the same version, and is equal in all their ranges [T-122].
+  RowWriter(const RangeScope& scope, uint64_t command_version, IndexedBatch* batch,
+            uint64_t attempt = 0);
   RowWriter(const RowWriter&) = delete;
   RowWriter& operator=(const RowWriter&) = delete;
   // Adds the history rows and tells the sink. This comes last because a command may write a key
@@ -69,14 +71,20 @@ class RowWriter {
   absl::Status Record(absl::string_view key, uint64_t version, absl::string_view after);
   // [T-64] Gives up the history if a full disk has no room for what the command would add to it.
   void MindFullDisk();
-  void Finish(absl::string_view key, uint64_t version, NetChange change);
-  void Report(absl::string_view key, uint64_t version, absl::string_view after) const;
+  // Returns whether subscribers see a change.
+  bool Finish(absl::string_view key, uint64_t version, NetChange change);
+  void Report(absl::string_view key, uint64_t version, absl::string_view after,
+              absl::string_view before) const;
+  RowHeader Complete(RowHeader header) const;
+  uint64_t TransactionAt(uint64_t version) const;
   void NoteRemoval() const;
 
   const RangeScope& scope_;
   const uint64_t command_version_;
   IndexedBatch* const batch_;
   const bool keeps_history_;
+  const bool indexes_;
+  const uint64_t attempt_;
   uint64_t horizon_;                                               // The horizon after the command.
   std::map<std::pair<uint64_t, std::string>, NetChange> changes_;  // By version and key.
   SparingReader reader_{scope_, batch_};

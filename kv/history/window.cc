@@ -10,6 +10,7 @@
 #include "absl/status/statusor.h"
 #include "kv/format/key.h"
 #include "kv/format/range_row_kind.h"
+#include "kv/history/change_index.h"
 #include "kv/history/window_state.h"
 #include "rasputin/storage/v1/history.pb.h"
 
@@ -96,6 +97,8 @@ uint64_t Window::Horizon(uint64_t floor) const {
 
 uint64_t Window::retention_ms() const { return empty() ? 0 : state_->row.retention_ms(); }
 
+uint64_t Window::indexed_since() const { return empty() ? 0 : state_->row.indexed_since(); }
+
 bool Window::IsSealed() const { return !empty() && state_->row.seal() % 2 == 1; }
 
 absl::Cord Window::Describe(uint64_t floor) const {
@@ -114,12 +117,13 @@ void Window::SetStart(uint64_t range_id, const HistoryStart& start, IndexedBatch
   start_.Write(range_id, batch);
 }
 
-void Window::Split(uint64_t child_range_id, IndexedBatch* batch) {
+void Window::Split(uint64_t child_range_id, uint64_t floor, IndexedBatch* batch) {
   if (start_.cause != HistoryStart::Cause::kNone) start_.Write(child_range_id, batch);
   if (empty()) return;
-  WriteRow(child_range_id, state_->row, batch);
-  state_->history.Reset();
-  state_->data.Reset();
+  storage::v1::Window row = state_->row;
+  if (row.indexed_since() != 0) row.set_indexed_since(floor);
+  WriteRow(child_range_id, row, batch);
+  state_->ForgetRows();
 }
 
 void Window::Merge(const RangeScope& scope, const Window& right, uint64_t right_floor,
@@ -131,6 +135,8 @@ void Window::Merge(const RangeScope& scope, const Window& right, uint64_t right_
   const uint64_t since = std::max(Horizon(scope.floor), right.Horizon(right_floor));
   storage::v1::Window& row = Edit().row;
   row.set_since(since);
+  if (indexed_since() != 0 || right.indexed_since() != 0)
+    row.set_indexed_since(std::max(scope.floor, right_floor));
   if (!right.empty()) {
     const storage::v1::Window& other = right.state_->row;
     row.set_retention_ms(std::max(row.retention_ms(), other.retention_ms()));
@@ -141,13 +147,14 @@ void Window::Merge(const RangeScope& scope, const Window& right, uint64_t right_
     row.set_ended_before(std::max(row.ended_before(), other.ended_before()));
     row.set_ended_until(std::max(row.ended_until(), other.ended_until()));
   }
-  state_->history.Reset();
-  state_->data.Reset();
+  state_->ForgetRows();
   Save(scope.range_id, batch);
 }
 
 void Window::Drop(uint64_t range_id, IndexedBatch* batch) {
-  if (!empty()) batch->Delete(RangeRowKey(range_id, kWindowRow));
+  if (empty()) return;
+  if (indexed_since() != 0 && state_->row.history_until() != 0) TrimChangeIndex(range_id, batch);
+  batch->Delete(RangeRowKey(range_id, kWindowRow));
   state_.reset();
 }
 

@@ -42,6 +42,12 @@ class Window {
   bool HasPromptReader(uint64_t version) const;
   // Returns the lowest version at which a range with this floor can be read [T-7]. It never falls.
   uint64_t Horizon(uint64_t floor) const;
+  // [T-121] Returns whether a command with this version adds to the change index.
+  bool Indexes(uint64_t version) const { return indexed_since() != 0 && IsOpen(version); }
+  // The change index has every change above this version and the horizon. 0 means none.
+  uint64_t indexed_since() const;
+  // Data rows that expire by the returned version may go from a range with this floor [T-123].
+  uint64_t ExpiryBound(uint64_t floor) const { return Indexes(floor) ? floor : Horizon(floor); }
   uint64_t retention_ms() const;
   // [T-92] Returns whether a restore has stopped the writes.
   bool IsSealed() const;
@@ -53,7 +59,7 @@ class Window {
 
   // Writes a copy for the child of a split, which loads it once the batch is written. Do not call
   // it for a child that begins another collection.
-  void Split(uint64_t child_range_id, IndexedBatch* batch);
+  void Split(uint64_t child_range_id, uint64_t floor, IndexedBatch* batch);
   // Joins the window of the right neighbour, which froze at `right_floor`. `scope` is that of this
   // range before the merge. Do not call it if the neighbour belongs to a dropped collection.
   void Merge(const RangeScope& scope, const Window& right, uint64_t right_floor,

@@ -179,7 +179,7 @@ absl::StatusOr<Outcome> ApplyCommit(const RangeScope& scope, const Command& comm
   if (!can_add) return Outcome{OutcomeCode::kFailedPrecondition, {}, kCannotAddMessage};
 
   std::string answer = EncodeRememberedAnswer(outline, seen, command.version);
-  RowWriter writer(scope, command.version, edits);
+  RowWriter writer(scope, command.version, edits, /*attempt=*/scope.range_id);
   auto sum = sums.begin();
   for (const TxnOperation& operation : branch) {
     const TxnOperation& write = KeepsLife(operation) ? *sum++ : operation;

@@ -8,6 +8,7 @@
 #include <list>
 #include <utility>
 
+#include "api/base/random/splitmix64.h"
 #include "google/protobuf/arena.h"
 #include "kv/history/row_writer.h"
 #include "kv/locks/lock_rows.h"
@@ -374,7 +375,10 @@ void Voter::ReleaseLocks(const TxnOutcome& outcome) {
   locks.sort([is_group = outcome.answers_size() > 1](const Lock& a, const Lock& b) {
     return is_group ? SequenceOf(a) < SequenceOf(b) : a.row_key < b.row_key;
   });
-  RowWriter writer(scope_, version_, edits_);
+  // The highest bit tells it from the ids of ranges, which name commits without locks [T-122].
+  const uint64_t attempt = (api::SplitMix64(id_.client_id) + id_.first_sequence) | uint64_t{1}
+                                                                                       << 63;
+  RowWriter writer(scope_, version_, edits_, attempt);
   SessionTable requests(scope_, version_, edits_);
   requests.DeferSaving();
   for (Lock& lock : locks) {

@@ -20,7 +20,7 @@ constexpr uint64_t kInheritedBytesMax = 2 << 20;
 constexpr int kChangesPerStep = 8;
 
 uint64_t MemoryOf(const KeyChange& change) {
-  return sizeof(change) + change.position.key.size() + change.value.size();
+  return sizeof(change) + change.position.key.size() + change.value.size() + change.previous.size();
 }
 
 bool InOrder(const KeyChange& a, const KeyChange& b) { return a.position < b.position; }
@@ -66,6 +66,7 @@ void ChangeRing::Inherit(const ChangeRing& parent, absl::string_view start) {
   CHECK(changes_.empty());
   CHECK_EQ(parent.settled_, parent.changes_.size());
   since_ = parent.since_;
+  has_previous_ = parent.has_previous_;
   uint64_t bytes = 0;
   for (auto change = parent.changes_.rbegin(); change != parent.changes_.rend(); ++change) {
     bytes += MemoryOf(*change);

@@ -26,8 +26,8 @@ class ChangeRing {
   };
 
   // The ring will get every change above `floor`. `memory` must outlive it.
-  ChangeRing(uint64_t range_id, uint64_t floor, Memory* memory)
-      : range_id_(range_id), since_(floor), memory_(memory) {}
+  ChangeRing(uint64_t range_id, uint64_t floor, Memory* memory, bool has_previous = false)
+      : range_id_(range_id), since_(floor), memory_(memory), has_previous_(has_previous) {}
   ~ChangeRing() { Resize(0); }
   ChangeRing(const ChangeRing&) = delete;
   ChangeRing& operator=(const ChangeRing&) = delete;
@@ -39,6 +39,8 @@ class ChangeRing {
   // Fills a new ring with the newest changes of the keys from `start` on.
   void Inherit(const ChangeRing& parent, absl::string_view start);
 
+  // Returns whether its changes have their previous values, which only some readers want.
+  bool has_previous() const { return has_previous_; }
   bool Covers(const kv::ChangePosition& from) const { return from.version > since_; }
   // Adds the changes of the user keys [start, end) from a position up to a checkpoint to the page,
   // and returns the position after them. It takes its work from `*steps`, but always gets on.
@@ -53,6 +55,7 @@ class ChangeRing {
   const uint64_t range_id_;
   uint64_t since_;  // The ring has every change above this version.
   Memory* const memory_;
+  bool has_previous_;
   std::deque<kv::KeyChange> changes_;
   size_t settled_ = 0;  // This many changes are in order, and counted in `bytes_`.
   uint64_t bytes_ = 0;

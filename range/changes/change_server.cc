@@ -108,7 +108,8 @@ class ChangeServer::Impl {
   };
 
   struct RangeState final : kv::ChangeSink {
-    void OnChange(absl::string_view key, const kv::RowView& row, bool deleted) override;
+    void OnChange(absl::string_view key, const kv::RowView& row, bool deleted,
+                  absl::string_view before) override;
 
     Impl* server = nullptr;
     ChangeSource* source = nullptr;
@@ -208,13 +209,22 @@ class ChangeServer::Impl {
 };
 
 void ChangeServer::Impl::RangeState::OnChange(absl::string_view key, const kv::RowView& row,
-                                              bool deleted) {
+                                              bool deleted, absl::string_view before) {
   const kv::RangeScope& scope = source->scope();
   const bool hidden = kv::RoleOfRow(scope.item_type, key) == kv::RowRole::kHidden;
   if (ring.has_value() && !hidden) {
+    kv::RowView former;
+    const bool expired = deleted && !before.empty() && kv::DecodeRow(before, &former).ok() &&
+                         former.ExpiredAt(row.version);
     const auto add = [&](absl::string_view changed, uint64_t version, std::string value) {
-      ring->Add(
-          {{version, std::string(changed)}, deleted, std::move(value), row.expires, row.lease_id});
+      ring->Add({{version, std::string(changed)},
+                 deleted,
+                 std::move(value),
+                 row.expires,
+                 row.lease_id,
+                 row.transaction,
+                 expired,
+                 std::string(ring->has_previous() ? before : "")});
     };
     if (deleted) {
       add(key, row.version, {});
@@ -470,8 +480,10 @@ absl::Status ChangeServer::Impl::Drain(std::deque<uint64_t>* queue, Turn* turn) 
 
 absl::Status ChangeServer::Impl::ServeChanges(Waiter* waiter, Turn* turn) {
   const kv::RangeScope scope = waiter->range->source->scope();
-  const std::optional<ChangeRing>& ring = waiter->range->ring;
+  std::optional<ChangeRing>& ring = waiter->range->ring;
   const storage::v1::ChangesRead& read = waiter->read;
+  if (read.previous() && ring.has_value() && !ring->has_previous())
+    ring.emplace(scope.range_id, scope.floor, &ring_memory_, /*has_previous=*/true);
   // [T-40] A pending start refuses nobody, because this may be a follower that lags. It has no
   // change of the new history either. `waiter->from` would not do, since it moves with the
   // checkpoint.
@@ -490,8 +502,8 @@ absl::Status ChangeServer::Impl::ServeChanges(Waiter* waiter, Turn* turn) {
     Finish(waiter, HistoryGone(horizon));
     return absl::OkStatus();
   }
-  kv::ChangePage new_page(read.bytes_wanted(), options_.answer_bytes_max, read.keys_only(),
-                          scope.item_type != nullptr);
+  kv::ChangePage new_page(read.bytes_wanted(), options_.answer_bytes_max,
+                          {read.keys_only(), read.previous()}, scope.item_type != nullptr);
   const std::unique_ptr<CaughtUp> caught_up = std::move(waiter->caught_up);
   kv::ChangePage& page = caught_up != nullptr ? caught_up->page : new_page;
   if (caught_up != nullptr) {

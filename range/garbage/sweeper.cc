@@ -30,6 +30,8 @@ constexpr consensus::Duration kSliceInterval = milliseconds(5);
 // A pass reads up to four rows for each one that it deletes, and must be faster than the writers.
 constexpr uint64_t kStepsPerStepWritten = 5;
 constexpr uint64_t kSliceGrowthMax = 32;
+// The queues of all ranges share this memory, which holds about 300,000 keys [T-123].
+constexpr uint64_t kExpiryQueuesBytes = 32 << 20;
 
 }  // namespace
 
@@ -87,15 +89,20 @@ Instant Sweeper::NextDeadline() const {
 }
 
 void Sweeper::Look(const ClockReading& now) {
-  const uint64_t clock = replicas_->context().versions->Now();
+  clock_ = replicas_->context().versions->Now();
+  const uint64_t queue_bytes =
+      kExpiryQueuesBytes / std::max<uint64_t>(std::exchange(queues_, 0), 1);
   uint64_t steps_written = 0;
   for (const auto& [range, replica] : replicas_->all()) {
     const kv::RangeScope& scope = replica->scope();
     if (scope.window->empty()) continue;
     const uint64_t steps = kv::TakeStepsWritten(scope);
+    const bool queues = replicas_->Leads(range) && kv::WantsExpiryQueue(scope);
+    kv::SizeExpiryQueue(scope, queues ? queue_bytes : 0);
+    queues_ += queues;
     if (!replicas_->Leads(range)) continue;
     steps_written += steps;
-    const bool is_due = kv::IsSweepDue(scope, clock) || !FirstClose(now, *replica).empty();
+    const bool is_due = kv::IsSweepDue(scope, clock_) || !FirstClose(now, *replica).empty();
     if (is_due && known_.insert(range).second) due_.push_back(range);
   }
   steps_written_per_ms_ =
@@ -139,7 +146,13 @@ void Sweeper::BeginSlice(const ClockReading& now) {
     }
     std::optional<kv::GarbagePass::Search> search;
     if (const Replica* replica = ReplicaOf(*sweep)) {
+      if (DeleteExpired(now, *replica, &*sweep)) {
+        ++sweep;
+        continue;
+      }
       search = sweep->pass.Begin(replica->scope(), SliceSteps(now));
+    } else if (const Replica* former = replicas_->Find(sweep->range)) {
+      kv::SizeExpiryQueue(former->scope(), 0);  // A failed command may have had keys of the queue.
     }
     if (search.has_value()) {
       sweep->waits = true;
@@ -152,6 +165,14 @@ void Sweeper::BeginSlice(const ClockReading& now) {
     known_.erase(sweep->range);
     sweep = sweeps_.erase(sweep);
   }
+}
+
+bool Sweeper::DeleteExpired(const ClockReading& now, const Replica& replica, Sweep* sweep) {
+  kv::GarbagePass::Slice expired = kv::GarbagePass::TakeExpired(replica.scope(), clock_);
+  if (expired.rows == 0) return false;
+  rows_swept_ += expired.rows;
+  Close(now, std::move(expired.command), sweep);
+  return true;
 }
 
 void Sweeper::EndSlice(const ClockReading& now) {

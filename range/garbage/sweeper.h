@@ -59,6 +59,8 @@ class Sweeper {
   Replica* ReplicaOf(const Sweep& sweep) const;
   // Starts the job for one slice of the sweep that has waited longest.
   void BeginSlice(const ClockReading& now);
+  // Proposes keys from the queue of expiries, and returns whether there were any [T-123].
+  bool DeleteExpired(const ClockReading& now, const Replica& replica, Sweep* sweep);
   void EndSlice(const ClockReading& now);
   uint64_t SliceSteps(const ClockReading& now) const;
   void Close(const ClockReading& now, absl::Cord body, Sweep* sweep);
@@ -73,6 +75,8 @@ class Sweeper {
   std::optional<kv::GarbagePass::Search> found_;  // The result of its job.
   std::set<RangeId> known_;                       // The ranges of `due_` and `sweeps_`.
   consensus::Instant looked_at_;
+  uint64_t clock_ = 0;   // The time of the last look, as a version.
+  uint64_t queues_ = 0;  // This many ranges had a queue of expiries then.
   consensus::Instant sliced_at_;
   uint64_t steps_written_per_ms_ = 0;
   uint64_t rows_swept_ = 0;

@@ -120,7 +120,7 @@ absl::StatusOr<kv::Outcome> RangeData::Apply(consensus::Instant now, consensus::
 
 absl::Status RangeData::Split(const RangeDescriptor& child, kv::IndexedBatch* batch) {
   if (child.collection_id() != scope_.collection_id) return absl::OkStatus();
-  window_.Split(child.range_id(), batch);
+  window_.Split(child.range_id(), scope_.floor, batch);
   if (const kv::TypeEntry* type = kv::FindType(child.collection_type())) {
     absl::Status status = type->get().OnSplit(scope_.range_id, child.range_id(), batch);
     if (!status.ok()) return status;

@@ -135,6 +135,7 @@ std::optional<Response> RefuseByClock(const ReplicaState& state, const kv::Comma
 std::optional<Response> RefuseByDamage(ReplicaState* state, const kv::Command& command) {
   if (!state->context->damaged->Touches(state->descriptor)) return std::nullopt;
   const bool reads_rows = kv::IsOfClients(command.operation) ||
+                          command.operation == kv::Operation::kClose ||
                           kv::FamilyOf(command.operation) == kv::Family::kClientLeases;
   // While the engine stalls, the store refuses all writes anyway.
   if (!reads_rows || !state->IsWritten()) return std::nullopt;
