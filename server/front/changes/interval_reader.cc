@@ -34,11 +34,11 @@ constexpr uint64_t kCloseAheadMax = uint64_t{500} << 16;
 }  // namespace
 
 IntervalReader::IntervalReader(const ChangeContext& context, const CollectionInterval& interval,
-                               bool keys_only, Order order, const ChangePosition& from,
+                               kv::ChangeParts parts, Order order, const ChangePosition& from,
                                std::function<void()> wake)
     : ChangeContext(context),
       collection_(interval.collection),
-      keys_only_(keys_only),
+      parts_(parts),
       order_(order),
       wake_(std::move(wake)) {
   Piece& whole = pieces_[interval.start];
@@ -156,7 +156,8 @@ void IntervalReader::Send(const std::string& start, Piece* piece) {
   read.set_from_version(piece->next.version);
   read.set_from_key(piece->next.key);
   read.set_bytes_wanted(std::min(std::max(share, kReadBytesMin), options().response_bytes));
-  read.set_keys_only(keys_only_);
+  read.set_keys_only(parts_.keys_only);
+  read.set_previous(parts_.previous);
   read.set_wants_marks(order_ == Order::kByVersion && spans_ranges());
   read.set_leader_only(piece->at_leader);
   const Duration extra = NextExtraWait();

@@ -28,8 +28,9 @@ class IntervalReader : public ChangeContext {
 
   // `wake` asks the owner to take changes and to call Read soon. It may call Shed, but nothing
   // else.
-  IntervalReader(const ChangeContext& context, const CollectionInterval& interval, bool keys_only,
-                 Order order, const kv::ChangePosition& from, std::function<void()> wake);
+  IntervalReader(const ChangeContext& context, const CollectionInterval& interval,
+                 kv::ChangeParts parts, Order order, const kv::ChangePosition& from,
+                 std::function<void()> wake);
   ~IntervalReader();
 
   // Asks the pieces that have no changes left. Only a task may call it.
@@ -89,7 +90,7 @@ class IntervalReader : public ChangeContext {
   Task<> Close(CollectionInterval keys, uint64_t at);
 
   const uint64_t collection_;
-  const bool keys_only_;
+  const kv::ChangeParts parts_;
   const Order order_;
   const std::function<void()> wake_;
   Pieces pieces_;

@@ -2,6 +2,8 @@
 
 #include "server/front/changes/subscriptions.h"
 
+#include <glog/logging.h>
+
 #include <algorithm>
 #include <chrono>
 #include <utility>
@@ -9,6 +11,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "kv/changes/change.h"
+#include "kv/format/wire.h"
 #include "kv/log/log_keys.h"
 #include "rasputin/change/v1/change.pb.h"
 #include "server/front/changes/change_log.h"
@@ -40,6 +43,20 @@ uint64_t MemoryOf(const Subscriptions::Request& request) {
 bool IsBaseline(const kv::EncodedChange& change) {
   const std::optional<kv::LogKeyParts> key = kv::ParseLogKey(change.position.key);
   return key.has_value() && key->row == kv::LogRow::kBaseline;
+}
+
+// [T-122] Removes the previous values that the subscriber has never had.
+void HideExpiredBy(uint64_t origin, absl::Cord* bytes) {
+  change::v1::SubscribeResponse response;
+  const absl::string_view flat = bytes->Flatten();
+  CHECK(response.ParseFromArray(flat.data(), static_cast<int>(flat.size())));
+  bool hidden = false;
+  for (change::v1::Change& change : *response.mutable_changes()) {
+    if (change.previous().expires() == 0 || change.previous().expires() > origin) continue;
+    change.clear_previous();
+    hidden = true;
+  }
+  if (hidden) *bytes = response.SerializeAsString();
 }
 
 }  // namespace
@@ -91,8 +108,12 @@ struct Subscriptions::Subscriber {
   Instant least_lag_at;
 };
 
-Subscriptions::Subscriptions(const ChangeContext& context, Page page, Ended ended)
-    : ChangeContext(context), page_(std::move(page)), ended_(std::move(ended)) {
+Subscriptions::Subscriptions(const ChangeContext& context, Positions* positions, Page page,
+                             Ended ended)
+    : ChangeContext(context),
+      positions_(positions),
+      page_(std::move(page)),
+      ended_(std::move(ended)) {
   tasks_.Spawn(KeepServing());
 }
 
@@ -119,8 +140,10 @@ Task<RangeAnswer> Subscriptions::Add(CallId id, Request request, Instant deadlin
 
   deadline = std::min(deadline, scheduler_->now().boot + options().unavailable_after);
   const uint64_t renames = router_->renames();
+  FeedPosition& from = subscriber->request.from;
+  co_await positions_->Prepare();
   AnswerOr<uint64_t> checkpoint =
-      co_await subscriber->protection.Take(subscriber->request.after, deadline);
+      co_await subscriber->protection.Take(from.history.version, deadline);
   // The deadline was not the client's, who may succeed at another node.
   if (checkpoint.outcome() == Outcome::kDeadlineExceeded)
     checkpoint.response.outcome = Outcome::kNotLeader;
@@ -135,7 +158,8 @@ Task<RangeAnswer> Subscriptions::Add(CallId id, Request request, Instant deadlin
   subscriber->least_lag_at = scheduler_->now().boot;
   change::v1::SubscribeResponse first;
   first.set_complete_to(*checkpoint);
-  first.set_history(std::exchange(subscriber->request.history, {}));
+  first.set_history(protections_->NameOf(subscriber->request.interval.collection).ToString());
+  if (from.origin == 0) from.origin = *checkpoint;
   Send(subscriber,
        {absl::Cord(first.SerializeAsString()), ChangePosition::After(*checkpoint), 0, *checkpoint});
   if (!std::exchange(ticking_, true)) tasks_.Spawn(KeepTicking());
@@ -179,8 +203,8 @@ void Subscriptions::Attach(Subscriber* subscriber) {
   const auto topic = subscriber->feed != nullptr
                          ? subscriber->feed->topic
                          : topics_
-                               .try_emplace({keys.collection, keys.start, keys.end,
-                                             request.keys_only, request.hides_baselines})
+                               .try_emplace({keys.collection, keys.start, keys.end, request.parts,
+                                             request.hides_baselines})
                                .first;
   Feed* feed = nullptr;
   for (const auto& [id, other] : topic->second) {
@@ -200,9 +224,8 @@ void Subscriptions::Attach(Subscriber* subscriber) {
       active_feeds_.insert(id);
       work_.NotifyAll();
     };
-    feed->reader = std::make_unique<IntervalReader>(*this, keys, request.keys_only,
-                                                    IntervalReader::Order::kByVersion,
-                                                    subscriber->position, wake);
+    feed->reader = std::make_unique<IntervalReader>(
+        *this, keys, request.parts, IntervalReader::Order::kByVersion, subscriber->position, wake);
   }
   Detach(subscriber);
   subscriber->feed = feed;
@@ -314,7 +337,7 @@ void Subscriptions::Serve(Subscriber* subscriber) {
   if (subscriber->request.by_key && feed.spans_ranges) {
     Detach(subscriber);
     subscriber->own_reader = std::make_unique<IntervalReader>(
-        *this, subscriber->request.interval, subscriber->request.keys_only,
+        *this, subscriber->request.interval, subscriber->request.parts,
         IntervalReader::Order::kByKey, subscriber->position, [this, subscriber] {
           if (!subscriber->ready) subscriber->own_reader->Shed(/*always=*/false);
           Enqueue(subscriber);
@@ -363,11 +386,20 @@ void Subscriptions::Send(Subscriber* subscriber, const ChangeResponse& response)
   subscriber->unwritten_bytes = response.bytes.size();
   unwritten_bytes_ += response.bytes.size();
   counters().changes_sent += response.changes;
+  absl::Cord bytes = response.bytes;
+  FeedPosition& position = subscriber->request.from;
+  if (subscriber->request.parts.previous) HideExpiredBy(position.origin, &bytes);
+  position.history =
+      positions_->NameOf(subscriber->request.interval.collection, response.next.checkpoint());
+  std::string field;
+  kv::AppendBytesField(change::v1::SubscribeResponse::kPositionFieldNumber, position.ToString(),
+                       &field);
+  bytes.Append(field);
   const bool waits =
       order_->AppliesTo(subscriber->request.interval.collection) &&
       order_->WaitFor(scheduler_->now(), response.highest_version) > Duration::zero();
-  if (!waits) return Write(subscriber, response.bytes);
-  tasks_.Spawn(WriteWhenPast(subscriber->id, response.highest_version, response.bytes));
+  if (!waits) return Write(subscriber, bytes);
+  tasks_.Spawn(WriteWhenPast(subscriber->id, response.highest_version, std::move(bytes)));
 }
 
 Task<> Subscriptions::WriteWhenPast(CallId id, uint64_t version, absl::Cord response) {

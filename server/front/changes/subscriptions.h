@@ -21,8 +21,11 @@
 #include <tuple>
 
 #include "absl/strings/cord.h"
+#include "kv/changes/change.h"
 #include "server/front/changes/change_context.h"
 #include "server/front/history/collection_interval.h"
+#include "server/front/history/positions.h"
+#include "server/front/ports/feed_position.h"
 
 namespace rasputin::server {
 
@@ -33,11 +36,10 @@ class Subscriptions : public ChangeContext {
   // See rasputin.change.v1.SubscribeRequest.
   struct Request {
     CollectionInterval interval;
-    uint64_t after = 0;
+    FeedPosition from;  // Its version is 0 for "now", and its origin 0 for that version.
     bool by_key = false;
-    bool keys_only = false;
+    kv::ChangeParts parts;
     uint64_t retention_ms = 0;  // The collection keeps this much history anyway.
-    std::string history;        // The first response has this name [T-41].
     std::optional<CollectionInterval> also_held{};
     bool late_samples = false;
     bool hides_baselines = false;  // Only a log may have this.
@@ -46,7 +48,7 @@ class Subscriptions : public ChangeContext {
   using Page = std::function<bool(CallId id, absl::Cord response)>;
   using Ended = std::function<void(CallId id, const RangeAnswer& failure)>;
 
-  Subscriptions(const ChangeContext& context, Page page, Ended ended);
+  Subscriptions(const ChangeContext& context, Positions* positions, Page page, Ended ended);
   ~Subscriptions();
 
   // Adds a subscriber, protects its history by the deadline, and sends the first response. Whatever
@@ -61,8 +63,8 @@ class Subscriptions : public ChangeContext {
  private:
   struct Feed;
   struct Subscriber;
-  // The feeds of each collection, start, end, `keys_only` and `hides_baselines`, by id.
-  using Topics = std::map<std::tuple<uint64_t, std::string, std::string, bool, bool>,
+  // The feeds of each collection, start, end, parts of changes and `hides_baselines`, by id.
+  using Topics = std::map<std::tuple<uint64_t, std::string, std::string, kv::ChangeParts, bool>,
                           std::map<uint64_t, Feed*>>;
 
   Subscriber* Find(CallId id);
@@ -95,6 +97,7 @@ class Subscriptions : public ChangeContext {
   // Ends a subscriber that is too slow. Else it moves the protection, and sends a due checkpoint.
   void Review(Subscriber* subscriber);
 
+  Positions* const positions_;
   const Page page_;
   const Ended ended_;
   std::map<CallId, std::unique_ptr<Subscriber>> subscribers_;

@@ -13,6 +13,8 @@
 #include <utility>
 
 #include "api/route/full_key.h"
+#include "range/types/formats.h"
+#include "server/front/directory/cluster_version.h"
 
 namespace rasputin::server {
 
@@ -208,8 +210,9 @@ Task<> RangeCloser::Drain(Lane lane) {
   lanes_.erase(lane);
 }
 
-RangeCall RangeCloser::SharedCall(const std::vector<Waiter>& waiters) {
+RangeCall RangeCloser::SharedCall(const std::vector<Waiter>& waiters) const {
   storage::v1::CloseCommand command;
+  command.set_indexes(version_->in_force() >= range::kChangeIndexVersion);
   Instant deadline = Instant::min();
   for (const Waiter& waiter : waiters) {
     const std::shared_ptr<Job> job = waiter.job.lock();

@@ -61,8 +61,9 @@ class RangeCloser : public FrontPart {
     std::map<uint64_t, uint64_t> ended_before;  // The key is the collection id [T-63].
   };
 
-  RangeCloser(PartList* parts, Dispatcher* dispatcher, MetaClient* meta)
-      : FrontPart(parts), dispatcher_(dispatcher), meta_(meta) {}
+  RangeCloser(PartList* parts, Dispatcher* dispatcher, MetaClient* meta,
+              const ClusterVersion* version)
+      : FrontPart(parts), dispatcher_(dispatcher), meta_(meta), version_(version) {}
 
   // The intervals may overlap, and there must be one. An empty interval stands for its start. A
   // failure is the first one; the other ranges were still tried, and the result is theirs. If the
@@ -94,10 +95,11 @@ class RangeCloser : public FrontPart {
   // Sends the commands of a lane, one after the other, until nobody waits.
   Task<> Drain(Lane lane);
   // Returns the call that serves all of the waiters. There must be one, and none may have expired.
-  static RangeCall SharedCall(const std::vector<Waiter>& waiters);
+  RangeCall SharedCall(const std::vector<Waiter>& waiters) const;
 
   Dispatcher* const dispatcher_;
   MetaClient* const meta_;
+  const ClusterVersion* const version_;
   std::map<Lane, std::vector<Waiter>> lanes_;  // Lists the busy lanes with those who come next.
 };
 

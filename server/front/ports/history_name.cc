@@ -2,6 +2,7 @@
 
 #include "server/front/ports/history_name.h"
 
+#include <array>
 #include <vector>
 
 #include "absl/strings/numbers.h"
@@ -13,28 +14,27 @@ namespace rasputin::server {
 absl::StatusOr<HistoryName> HistoryName::Parse(absl::string_view text) {
   HistoryName name;
   if (text.empty()) return name;
-  const std::vector<absl::string_view> parts = absl::StrSplit(text, absl::MaxSplits('/', 2));
-  if (parts.size() >= 2 && absl::SimpleAtoi(parts[0], &name.cluster) && name.cluster != 0 &&
-      absl::SimpleAtoi(parts[1], &name.collection) &&
-      (parts.size() == 2 || absl::SimpleAtoi(parts[2], &name.version))) {
-    return name;
-  }
+  const std::vector<absl::string_view> parts = absl::StrSplit(text, absl::MaxSplits('/', 5));
+  const std::array numbers = {&name.cluster,       &name.collection,  &name.version,
+                              &name.epoch.counter, &name.epoch.count, &name.stream};
+  bool valid = parts.size() == 2 || parts.size() == 3 || parts.size() == numbers.size();
+  for (size_t i = 0; i < parts.size(); ++i) valid &= absl::SimpleAtoi(parts[i], numbers[i]);
+  if (valid && name.cluster != 0) return name;
   return absl::InvalidArgumentError("`history` is malformed: pass that of a response, or none");
 }
 
 std::string HistoryName::ToString() const {
   if (cluster == 0) return "";
-  return absl::StrCat(cluster, "/", collection, version == 0 ? "" : absl::StrCat("/", version));
+  std::string text = absl::StrCat(cluster, "/", collection);
+  if (version != 0 || epoch.count != 0) absl::StrAppend(&text, "/", version);
+  if (epoch.count != 0) absl::StrAppend(&text, "/", epoch.counter, "/", epoch.count, "/", stream);
+  return text;
 }
 
-std::optional<std::string> HistoryName::WhyForeignTo(const HistoryName& present) const {
-  if (cluster == 0) return std::nullopt;
-  if (cluster != present.cluster) return OtherClusterText(cluster, present.cluster);
-  // Ids only grow. A higher one means that this node has yet to learn of the new collection.
-  // A swap may bring a lower one, whose ranges then disown the version.
-  if (collection >= present.collection) return std::nullopt;
-  return "the history of this position is gone: it belongs to an earlier collection, which was "
-         "dropped, lost or swapped out; discard what you have read, and begin with a new snapshot";
+// Ids only grow. A higher one may mean that this node has yet to learn of the new collection. A
+// swap may bring a lower one, whose ranges then disown the version.
+bool HistoryName::IsForeignTo(const HistoryName& present) const {
+  return cluster != 0 && (cluster != present.cluster || collection < present.collection);
 }
 
 std::string OtherClusterText(uint64_t expected, uint64_t present) {

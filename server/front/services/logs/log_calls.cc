@@ -38,7 +38,7 @@ LogCalls::LogCalls(PartList* parts, const FrontOptions* options, StoreId self, S
                    FrontCounters* counters, api::Router* router, Dispatcher* dispatcher,
                    ClusterVersion* version, CallTable* calls, Items* items, InnerCalls* inner,
                    Upkeep* upkeep, Coordinator* coordinator, LeaseRanges* leases,
-                   ProtectedTimestamps* protections)
+                   ProtectedTimestamps* protections, Positions* positions)
     : FrontPart(parts),
       options_(options),
       store_(store),
@@ -49,7 +49,7 @@ LogCalls::LogCalls(PartList* parts, const FrontOptions* options, StoreId self, S
       appends_(parts, options, counters, router, dispatcher, calls, items, inner),
       saved_batches_(parts, options, router, dispatcher, items, &ranges_),
       readers_(parts, options, store, counters, router, dispatcher, calls, items, &ranges_,
-               protections),
+               protections, positions),
       groups_(parts, router, version, calls, items, &ranges_, coordinator, leases),
       polls_(parts, options, store, router, dispatcher, calls,
              {items, inner, &ranges_, &groups_, leases}),

@@ -32,7 +32,7 @@ class LogCalls : public FrontPart {
            FrontCounters* counters, api::Router* router, Dispatcher* dispatcher,
            ClusterVersion* version, CallTable* calls, Items* items, InnerCalls* inner,
            Upkeep* upkeep, Coordinator* coordinator, LeaseRanges* leases,
-           ProtectedTimestamps* protections);
+           ProtectedTimestamps* protections, Positions* positions);
 
   Task<CallResult> Trim(OpenCall open);
   Task<CallResult> Describe(OpenCall open);

@@ -143,6 +143,8 @@ CallResult LogLanes::Start(Lane* lane, const Rows& rows) const {
     offset = place.next_offset();
     if (!request_.follow() && place.end_offset() > end) return refuse(place.end_offset());
     if (!request_.follow()) lane->until = place.end_offset();
+  } else if (lane->saved.has_value()) {
+    offset = *lane->saved;
   } else if (request_.has_from_offset()) {
     offset = request_.from_offset();
   } else if (request_.from_end()) {

@@ -10,6 +10,7 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -30,11 +31,12 @@ class LogLanes {
     uint64_t next = 0;
     uint64_t first_oldest = 0;  // These were the bounds of the partition when the call began.
     uint64_t first_end = 0;
-    uint64_t until = 0;         // The read ends at this offset.
-    uint64_t end = 0;           // The partition has reached this offset.
-    uint64_t floor = 0;         // It had got no further at this version.
-    uint64_t version = 0;       // The offsets were valid at this version [T-40].
-    uint64_t skips_before = 0;  // A group is owed no record below this offset [C-60].
+    uint64_t until = 0;             // The read ends at this offset.
+    uint64_t end = 0;               // The partition has reached this offset.
+    uint64_t floor = 0;             // It had got no further at this version.
+    uint64_t version = 0;           // The offsets were valid at this version [T-40].
+    uint64_t skips_before = 0;      // A group is owed no record below this offset [C-60].
+    std::optional<uint64_t> saved;  // The request's `positions` give this offset.
   };
 
   // `request` must outlive the object. The client's offsets were valid at `version`, or that is 0.

@@ -13,9 +13,11 @@
 
 #include "absl/strings/cord.h"
 #include "absl/strings/str_cat.h"
+#include "api/checksum/crc32c.h"
 #include "kv/format/wire.h"
 #include "kv/log/log_keys.h"
 #include "server/front/calls/call_status.h"
+#include "server/front/history/positions.h"
 #include "server/front/history/protected_timestamps.h"
 #include "server/front/ports/history_name.h"
 #include "server/front/ports/wait_tally.h"
@@ -41,16 +43,22 @@ constexpr Duration kProtectionWaitMax = std::chrono::seconds(1);
 // Serves one call, and stands in the list of readers for as long as it lives.
 class LogReaders::Reader {
  public:
-  // Responses carry `history`. Its version is that of the client's offsets, or 0.
-  Reader(LogReaders* all, const LogCall& call, log::v1::ReadRequest request, HistoryName history)
+  // The client's offsets were valid at `version`, or that is 0.
+  Reader(LogReaders* all, const LogCall& call, log::v1::ReadRequest request, uint64_t version,
+         const std::vector<SavedOffset>& saved)
       : all_(all),
         id_(call.id),
         collection_(call.collection),
         request_(std::move(request)),
-        history_(std::move(history)),
+        version_(version),
         lanes_(all->options_, all->router_, all->scheduler_, all->dispatcher_, all->ranges_, call,
-               &request_, history_.version),
+               &request_, version),
         left_(request_.limit() == 0 ? kv::kLogTailOffset : request_.limit()) {
+    for (const SavedOffset& one : saved) {
+      Lane& lane = lanes_[one.partition - lanes_[0].partition];
+      lane.saved = one.next_offset;
+      lane.version = one.history.version;
+    }
     all_->readers_[id_] = this;
     all_->load_ += Load();
     all_->counters_->logs.reads_open = all_->readers_.size();
@@ -132,8 +140,7 @@ class LogReaders::Reader {
          kv::LogPartitionEnd(kv::LogPartitionKey(request_.stream(), count - 1))}};
     protection_.emplace(all_->protections_, ProtectionFor::kScan, std::move(stream),
                         all_->options_->history.snapshot_hold);
-    const uint64_t from =
-        resumes ? std::min(history_.version, all_->store_->ClockVersion(all_->now())) : 0;
+    const uint64_t from = resumes ? std::min(version_, all_->store_->ClockVersion(all_->now())) : 0;
     const AnswerOr<uint64_t> taken =
         co_await protection_->Take(from, all_->now().boot + kProtectionWaitMax);
     if (!taken.ok()) protection_.reset();
@@ -274,8 +281,9 @@ class LogReaders::Reader {
     kv::AppendNumberField(ReadResponse::kEndOffsetFieldNumber, lane.end, &fields);
     if (request_.all_partitions())
       kv::AppendNumberField(ReadResponse::kPartitionFieldNumber, lane.partition, &fields);
-    history_.version = lanes_.OldestVersion();
-    if (const std::string history = history_.ToString(); !history.empty()) {
+    HistoryName name = all_->positions_->NameOf(collection_, lanes_.OldestVersion());
+    name.stream = api::Crc32c(request_.stream());
+    if (const std::string history = name.ToString(); !history.empty()) {
       kv::AppendBytesField(ReadResponse::kHistoryFieldNumber, history, &fields);
     }
     response.Append(fields);
@@ -287,7 +295,7 @@ class LogReaders::Reader {
   const CallId id_;
   const uint64_t collection_;
   const log::v1::ReadRequest request_;
-  HistoryName history_;
+  const uint64_t version_;
   LogLanes lanes_;
   uint64_t left_;  // The call ends after this many more offsets.
   // A lane that is not finished is in one of these lists, or is watched.
@@ -307,8 +315,13 @@ Task<CallResult> LogReaders::Read(OpenCall open) {
   if (!call.ok()) co_return call.refusal;
   const absl::StatusOr<HistoryName> origin = HistoryName::Parse(request.history());
   if (!origin.ok()) co_return RefuseInvalid(origin.status());
-  HistoryName history = protections_->NameOf(call->collection);
-  if (const auto why = origin->WhyForeignTo(history)) co_return RefuseOtherHistory(*why);
+  const auto saved = ParseSavedOffsets(request, call->options.partitions());
+  if (!saved.ok()) co_return RefuseInvalid(saved.status());
+  CallResult checked = co_await CheckHistory(&*call, &request, *origin);
+  for (size_t i = 0; i < saved->size() && checked.code == absl::StatusCode::kOk; ++i)
+    checked = co_await CheckHistory(&*call, &request, (*saved)[i].history);
+  if (checked.code != absl::StatusCode::kOk) co_return checked;
+  co_await positions_->Prepare();
   if (const absl::Status places = CheckLogPlaces(request, call->options.partitions()); !places.ok())
     co_return RefuseInvalid(places);
   const absl::Status in_past =
@@ -320,9 +333,21 @@ Task<CallResult> LogReaders::Read(OpenCall open) {
                          absl::StrCat("this node serves ", readers_.size(),
                                       " reads of streams, which is its limit: ask another node"));
   }
-  history.version = origin->version;
-  Reader reader(this, *call, std::move(request), std::move(history));
+  Reader reader(this, *call, std::move(request), origin->version, *saved);
   co_return co_await reader.Run();
+}
+
+Task<CallResult> LogReaders::CheckHistory(const LogCall* call, const log::v1::ReadRequest* request,
+                                          HistoryName name) {
+  const Instant soon =
+      std::min(call->deadline, now().boot + options_->subscriptions.unavailable_after);
+  const RangeAnswer answer =
+      co_await positions_->Check(name, request->collection(), call->collection, soon);
+  if (!answer.ok()) co_return ToCallResult(answer, *router_);
+  if (name.epoch.count == 0 || name.stream == api::Crc32c(request->stream()))
+    co_return CallResult();
+  co_return RefuseOtherHistory(
+      "the position belongs to another stream, or is cut short: pass one of this stream, whole");
 }
 
 void LogReaders::CountWaits(const ClockReading& now, WaitTally* tally) const {

@@ -10,17 +10,21 @@
 #include <map>
 
 #include "server/front/calls/items.h"
+#include "server/front/ports/history_name.h"
 #include "server/front/services/logs/log_ranges.h"
+#include "server/front/services/logs/log_requests.h"
 
 namespace rasputin::server {
 
+class Positions;
 class ProtectedTimestamps;
 
 class LogReaders : public FrontPart {
  public:
   LogReaders(PartList* parts, const FrontOptions* options, StorePort* store,
              FrontCounters* counters, api::Router* router, Dispatcher* dispatcher, CallTable* calls,
-             Items* items, LogRanges* ranges, ProtectedTimestamps* protections)
+             Items* items, LogRanges* ranges, ProtectedTimestamps* protections,
+             Positions* positions)
       : FrontPart(parts),
         options_(options),
         store_(store),
@@ -30,7 +34,8 @@ class LogReaders : public FrontPart {
         calls_(calls),
         items_(items),
         ranges_(ranges),
-        protections_(protections) {}
+        protections_(protections),
+        positions_(positions) {}
 
   // The call need not have a deadline.
   Task<CallResult> Read(OpenCall open);
@@ -39,6 +44,10 @@ class LogReaders : public FrontPart {
 
  private:
   class Reader;
+
+  // [T-41] Refuses offsets that come from another history.
+  Task<CallResult> CheckHistory(const LogCall* call, const log::v1::ReadRequest* request,
+                                HistoryName name);
 
   const FrontOptions* const options_;
   StorePort* const store_;
@@ -49,6 +58,7 @@ class LogReaders : public FrontPart {
   Items* const items_;
   LogRanges* const ranges_;
   ProtectedTimestamps* const protections_;
+  Positions* const positions_;
   std::map<CallId, const Reader*> readers_;
   size_t load_ = 0;  // A read of many partitions counts as several.
 };

@@ -6,6 +6,8 @@
 #include <set>
 #include <string>
 
+#include "absl/strings/numbers.h"
+#include "absl/strings/str_split.h"
 #include "kv/log/log_keys.h"
 #include "server/front/transactions/log_positions.h"
 
@@ -67,6 +69,33 @@ absl::Status CheckLogPlaces(const log::v1::ReadRequest& read, uint32_t partition
     is_complete &= read.places(i).partition() == static_cast<uint32_t>(i);
   return Require(read.places().empty() || is_complete,
                  "places must name each partition in order: pass those of the first response");
+}
+
+absl::StatusOr<std::vector<SavedOffset>> ParseSavedOffsets(const log::v1::ReadRequest& read,
+                                                           uint32_t partitions) {
+  std::vector<SavedOffset> all;
+  if (read.positions().empty()) return all;
+  if (read.start_case() != log::v1::ReadRequest::START_NOT_SET || !read.places().empty())
+    return absl::InvalidArgumentError("give positions without another start");
+  std::set<uint32_t> named;
+  for (const std::string& text : read.positions()) {
+    const std::vector<absl::string_view> parts = absl::StrSplit(text, absl::MaxSplits('-', 2));
+    SavedOffset& saved = all.emplace_back();
+    saved.history = HistoryName::Parse(parts.back()).value_or(HistoryName());
+    if (parts.size() != 3 || !absl::SimpleAtoi(parts[0], &saved.partition) ||
+        !absl::SimpleAtoi(parts[1], &saved.next_offset) || saved.history.cluster == 0) {
+      return absl::InvalidArgumentError(
+          "a position is malformed: pass the `position` of a record, whole and unchanged");
+    }
+    const bool is_read =
+        read.all_partitions() ? saved.partition < partitions : saved.partition == read.partition();
+    if (!is_read || !named.insert(saved.partition).second) {
+      return absl::InvalidArgumentError(absl::StrCat("a position of partition ", saved.partition,
+                                                     " does not fit: give at most ",
+                                                     "one for each partition that the call reads"));
+    }
+  }
+  return all;
 }
 
 absl::Status CheckLogRequest(const log::v1::TrimRequest& trim, uint32_t partitions) {

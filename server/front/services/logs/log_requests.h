@@ -9,6 +9,7 @@
 #include <optional>
 #include <type_traits>
 #include <utility>
+#include <vector>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
@@ -19,6 +20,7 @@
 #include "server/front/calls/call_status.h"
 #include "server/front/calls/items.h"
 #include "server/front/calls/strict_request.h"
+#include "server/front/ports/history_name.h"
 
 namespace rasputin::server {
 
@@ -46,13 +48,23 @@ absl::Status CheckLogRequest(const log::v1::PollRequest& poll, uint32_t partitio
 // partitions.
 absl::Status CheckLogPlaces(const log::v1::ReadRequest& read, uint32_t partitions);
 
+// One of the `positions` of a read.
+struct SavedOffset {
+  uint32_t partition = 0;
+  uint64_t next_offset = 0;
+  HistoryName history;
+};
+// Returns INVALID_ARGUMENT unless each belongs to another of the partitions that the call reads.
+absl::StatusOr<std::vector<SavedOffset>> ParseSavedOffsets(const log::v1::ReadRequest& read,
+                                                           uint32_t partitions);
+
 // Fills `request`. The quota does not apply, so that readers can work a full collection off.
 template <typename Request>
 Task<RefusalOr<LogCall>> AcceptLogCall(Items* items, OpenCall open, Request* request) {
   // This exceeds every valid request.
   constexpr bool kListsPartitions = std::is_same_v<Request, log::v1::PollRequest> ||
                                     std::is_same_v<Request, log::v1::ReadRequest>;
-  constexpr uint64_t kBytesMax = kListsPartitions ? 64 << 10 : 8 << 10;
+  constexpr uint64_t kBytesMax = kListsPartitions ? 256 << 10 : 8 << 10;
   if (open.request.size() > kBytesMax) {
     co_return RefuseInvalid(absl::InvalidArgumentError(
         absl::StrCat("the request has ", open.request.size(), " bytes; the limit is ", kBytesMax)));
