@@ -10,6 +10,7 @@
 #include <tuple>
 #include <utility>
 
+#include "absl/strings/cord.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
 #include "api/route/prefix.h"
@@ -24,6 +25,7 @@
 #include "client/internal/scan_stream.h"
 #include "client/internal/session.h"
 #include "client/status.h"
+#include "rasputin/change/v1/change.grpc.pb.h"
 #include "rasputin/kv/v1/kv.grpc.pb.h"
 #include "rasputin/lease/v1/lease.grpc.pb.h"
 #include "rasputin/lock/v1/lock.grpc.pb.h"
@@ -35,6 +37,7 @@ namespace {
 using Clock = std::chrono::steady_clock;
 using Stub = kv::v1::KvService::Stub;
 using TxnStub = txn::v1::TxnService::Stub;
+using ChangeStub = change::v1::ChangeService::Stub;
 using LeaseStub = lease::v1::LeaseService::Stub;
 using LockStub = lock::v1::LockService::Stub;
 
@@ -102,6 +105,15 @@ CallPlan PlanOfMutation() {
   return plan;
 }
 
+absl::Status AfterPartialDeletion(const absl::Status& error) {
+  absl::Status longer(error.code(), absl::StrCat("some keys may be gone already, and the deletion "
+                                                 "may be repeated; its last step failed: ",
+                                                 error.message()));
+  error.ForEachPayload(
+      [&longer](absl::string_view url, const absl::Cord& value) { longer.SetPayload(url, value); });
+  return longer;
+}
+
 // Aims at the leader of the primary [T-11] or of the pivot [T-96]. A collection whose id is unknown
 // comes first, so that it is looked up for the next time.
 CallPlan PlanOfCommit(const txn::v1::CommitRequest& request, const Caller& caller) {
@@ -158,9 +170,15 @@ class Client::Impl {
   template <typename Request, typename Response>
   absl::StatusOr<Response> Write(Method<Stub, Request, Response> method, Request* request) {
     if (const absl::Status within = Check(*request); !within.ok()) return within;
+    return CallWithId({&request->collection(), &request->key(), /*mutation=*/true}, method,
+                      request);
+  }
+
+  template <typename AnyStub, typename Request, typename Response>
+  absl::StatusOr<Response> CallWithId(const CallPlan& plan,
+                                      Method<AnyStub, Request, Response> method, Request* request) {
     *request->mutable_request_id() = session_->Begin(1, NowMs());
-    absl::StatusOr<Response> response =
-        Call({&request->collection(), &request->key(), /*mutation=*/true}, method, *request);
+    absl::StatusOr<Response> response = Call(plan, method, *request);
     session_->Done(request->request_id());
     return response;
   }
@@ -301,46 +319,45 @@ absl::Status Client::Scan(kv::v1::ScanRequest request,
 }
 
 absl::StatusOr<uint64_t> Client::Count(kv::v1::ScanRequest request) {
-  request.set_keys_only(true);
+  if (request.limit() == 0) {
+    request.set_count_only(true);
+    request.clear_reverse();
+  } else {
+    request.set_keys_only(true);
+  }
   uint64_t count = 0;
   const auto add = [&count](const kv::v1::ScanResponse& page) {
-    count += static_cast<uint64_t>(page.rows_size());
+    count += page.count() + static_cast<uint64_t>(page.rows_size());
     return true;
   };
   if (absl::Status read = OpenScan(std::move(request))->ForEach(add); !read.ok()) return read;
   return count;
 }
 
-absl::StatusOr<uint64_t> Client::DeleteInterval(const txn::v1::Interval& interval) {
+absl::StatusOr<uint64_t> Client::DeleteInterval(
+    const txn::v1::Interval& interval, const std::function<void(uint64_t deleted)>& progress) {
   if (interval.start().empty() && interval.end().empty() && interval.prefix().empty()) {
     return InvalidRequestError(
         "this would delete all keys; give a prefix, a start or an end, or drop the collection");
   }
-  kv::v1::ScanRequest scan;
-  scan.set_collection(interval.collection());
-  scan.set_start(interval.start());
-  scan.set_end(interval.end());
-  scan.set_prefix(interval.prefix());
-  scan.set_keys_only(true);
-  scan.set_each_page(true);
-  const auto pages = OpenScan(std::move(scan));
+  kv::v1::DeleteIntervalRequest request;
+  request.set_collection(interval.collection());
+  request.set_start(interval.start());
+  request.set_end(interval.end());
+  request.set_prefix(interval.prefix());
+  ReplacePrefixByBounds(&request);
+  // The first call only fixes a version.
+  auto step = impl_->CallWithId(PlanOfSnapshot(options()), &Stub::DeleteInterval, &request);
+  if (!step.ok()) return AsNotExecuted(step.status());
   uint64_t count = 0;
-  for (kv::v1::ScanResponse page;;) {
-    const absl::StatusOr<bool> found = pages->Next(&page);
-    if (!found.ok()) return found.status();
-    if (!*found) return count;
-    if (page.rows().empty()) continue;
-    kv::v1::BatchRequest batch;
-    batch.set_collection(interval.collection());
-    for (const auto& row : page.rows())
-      batch.add_operations()->mutable_delete_()->set_key(row.key());
-    const absl::StatusOr<kv::v1::BatchResponse> response = Batch(std::move(batch));
-    if (!response.ok()) return response.status();
-    for (const kv::v1::BatchResult& result : response->results()) {
-      if (result.has_error()) return StatusOf(result.error());
-      if (result.delete_().found()) ++count;
-    }
+  while (!step->continuation().empty()) {
+    request.set_continuation(step->continuation());
+    step = impl_->CallWithId(PlanOfMutation(), &Stub::DeleteInterval, &request);
+    if (!step.ok()) return AfterPartialDeletion(step.status());
+    count += step->deleted();
+    if (progress != nullptr) progress(count);
   }
+  return count;
 }
 
 absl::StatusOr<txn::v1::CommitResponse> Client::Commit(txn::v1::CommitRequest request) {
@@ -405,13 +422,37 @@ absl::Status Client::Subscribe(
   return OpenChanges(impl_->caller(), std::move(request), wait)->ForEach(take);
 }
 
-std::unique_ptr<Reader<change::v1::SubscribeResponse>> Client::OpenSubscription(
-    change::v1::SubscribeRequest request, const WaitOptions& wait) {
+std::unique_ptr<Subscription> Client::OpenSubscription(change::v1::SubscribeRequest request,
+                                                       const WaitOptions& wait) {
   ReplacePrefixByBounds(&request);
-  const bool from_now = request.after() == 0;
+  const bool from_now = request.after() == 0 && request.position().empty();
   auto changes = OpenChanges(impl_->caller(), std::move(request), wait);
   if (from_now) changes->Begin().IgnoreError();  // The reader keeps it.
   return changes;
+}
+
+absl::StatusOr<change::v1::Subscriber> Client::CreateSubscriber(
+    change::v1::CreateSubscriberRequest request) {
+  if (absl::Status valid = CheckPositionText(request.position()); !valid.ok()) return valid;
+  ReplacePrefixByBounds(&request);
+  const auto response =
+      impl_->CallWithId(PlanOfMutation(), &ChangeStub::CreateSubscriber, &request);
+  if (!response.ok()) return response.status();
+  return response->subscriber();
+}
+
+absl::StatusOr<change::v1::ListSubscribersResponse> Client::ListSubscribers(
+    const std::string& collection) {
+  change::v1::ListSubscribersRequest request;
+  request.set_collection(collection);
+  return impl_->Call(CallPlan(), &ChangeStub::ListSubscribers, request);
+}
+
+absl::StatusOr<bool> Client::RemoveSubscriber(change::v1::RemoveSubscriberRequest request) {
+  const auto response =
+      impl_->CallWithId(PlanOfMutation(), &ChangeStub::RemoveSubscriber, &request);
+  if (!response.ok()) return response.status();
+  return response->found();
 }
 
 absl::StatusOr<change::v1::WatchResponse> Client::Watch(change::v1::WatchRequest request,

@@ -23,6 +23,7 @@
 #include "client/client_options.h"
 #include "client/limits.h"
 #include "client/reader.h"
+#include "client/subscription.h"
 #include "rasputin/change/v1/change.pb.h"
 #include "rasputin/kv/v1/kv.pb.h"
 #include "rasputin/lease/v1/lease.pb.h"
@@ -87,11 +88,15 @@ class Client {
   absl::Status Scan(kv::v1::ScanRequest request,
                     const std::function<bool(const kv::v1::KeyValue&)>& row,
                     uint64_t* read_version);
-  // Counts the keys that a scan would give. It reads them all, without their values.
+  // Counts the keys that a scan would give. The nodes count them, unless there is a `limit`.
   absl::StatusOr<uint64_t> Count(kv::v1::ScanRequest request);
-  // Deletes an interval page by page, and returns the number of its keys. It needs a start or an
-  // end; see prefix.h. After an error some keys may be gone, and the call may be repeated.
-  absl::StatusOr<uint64_t> DeleteInterval(const txn::v1::Interval& interval);
+  // Deletes the keys of an interval that were written before the call, and returns their number
+  // [L-43]. It needs a prefix, a start or an end. The deadline applies to each step, after which
+  // `progress` gets the number so far. After an error some keys may be gone, and the call may be
+  // repeated.
+  absl::StatusOr<uint64_t> DeleteInterval(
+      const txn::v1::Interval& interval,
+      const std::function<void(uint64_t deleted)>& progress = nullptr);
 
   // Runs a transaction at most once. A failed comparison is an answer, so check `success`.
   // transaction.h builds the request from reads and writes. While 512 commits of the client that
@@ -111,14 +116,23 @@ class Client {
   // own fails. The first response only says where the stream begins, and none is partial. `take`
   // may take its time. The result is OK when `take` returns false or `wait.until` has come.
   // The call fails if the history is gone (status.h), or if no node serves it within the deadline.
-  // In the second case, call it again with the last `complete_to` as `after`.
+  // In the second case, call it again with the last `position` [L-44]. The field `after` is for the
+  // version of a snapshot. With a `name`, a batch is processed when `take` has returned true.
   absl::Status Subscribe(change::v1::SubscribeRequest request,
                          const std::function<bool(const change::v1::SubscribeResponse&)>& take,
                          const WaitOptions& wait = {});
   // Gives the same responses and errors as Subscribe, and ends when `wait.until` has come. Without
-  // `after`, it returns once the subscription has begun, or has failed as Reader::Begin tells.
-  std::unique_ptr<Reader<change::v1::SubscribeResponse>> OpenSubscription(
-      change::v1::SubscribeRequest request, const WaitOptions& wait = {});
+  // `after` or `position`, it returns once it has begun, or has failed as Reader::Begin tells.
+  std::unique_ptr<Subscription> OpenSubscription(change::v1::SubscribeRequest request,
+                                                 const WaitOptions& wait = {});
+  // Makes a subscriber whose position the cluster stores [L-45]. ALREADY_EXISTS: the name is in
+  // use.
+  absl::StatusOr<change::v1::Subscriber> CreateSubscriber(
+      change::v1::CreateSubscriberRequest request);
+  absl::StatusOr<change::v1::ListSubscribersResponse> ListSubscribers(
+      const std::string& collection = "");
+  // Returns whether the subscriber existed.
+  absl::StatusOr<bool> RemoveSubscriber(change::v1::RemoveSubscriberRequest request);
   // Waits until something may have changed. `changed` is false if `wait.until` came first.
   // The deadline limits only the time in which no node serves the call. A short wait may last
   // two seconds longer if the node is far [L-13].

@@ -72,6 +72,9 @@ struct ClientOptions {
   // This file holds the secret of the cluster's nodes. It switches TLS on, and the client acts as
   // `root` unless it has a token, so it is for an operator's tools. `certs_dir` wins over it.
   std::string secret_file{};
+  // Subscriptions also use nodes that give no positions, and resume there by version. This notices
+  // fewer changes of the history [L-44], so it is for tools that must run during an upgrade.
+  bool subscribes_at_older_nodes = false;
 };
 
 }  // namespace rasputin::client

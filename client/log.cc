@@ -17,6 +17,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
 #include "client/internal/caller.h"
+#include "client/internal/change_calls.h"
 #include "client/internal/error_payloads.h"
 #include "client/internal/lasting_stream.h"
 #include "client/internal/request_stamp.h"
@@ -72,6 +73,7 @@ class Reading : public Reader<ReadResponse> {
     absl::StatusOr<bool> found = places_.empty() ? Start(response) : GoOn(response);
     if (!found.value_or(false)) return found;
     if (!response->history().empty()) request_.set_history(response->history());
+    if (response->history().empty()) response->set_history(request_.history());
     if (!request_.all_partitions()) response->set_partition(request_.partition());
     // The first response of a stream tells what it has skipped.
     for (const log::v1::Place& place : response->places()) {
@@ -107,6 +109,12 @@ class Reading : public Reader<ReadResponse> {
 
   // The first choice is the leader of the head.
   absl::StatusOr<bool> Start(ReadResponse* response) {
+    for (const std::string& position : request_.positions()) {
+      if (position.empty()) {
+        return InvalidRequestError("a position is empty; leave it out until you have saved one");
+      }
+      if (absl::Status valid = CheckPositionText(position); !valid.ok()) return valid;
+    }
     const std::string key = HeadKeyOf(request_.stream(), request_.partition());
     CallPlan plan = stream_.Plan();
     plan.collection = &request_.collection();
@@ -151,6 +159,7 @@ class Reading : public Reader<ReadResponse> {
   // "From the end" must not begin again at another node, which would skip records.
   ReadRequest Rest() const {
     ReadRequest rest = request_;
+    rest.clear_positions();
     if (!rest.all_partitions()) {
       const log::v1::Place& place = places_.begin()->second;
       rest.set_from_offset(place.next_offset());
@@ -385,6 +394,10 @@ absl::StatusOr<log::v1::ClaimResponse> Log::Claim(log::v1::ClaimRequest request)
 
 absl::Status Log::Release(log::v1::ReleaseRequest request) {
   return impl_->Write<log::v1::ReleaseResponse>("Release", request.partition(), &request).status();
+}
+
+std::string PositionBehind(const ReadResponse& response, uint64_t offset) {
+  return absl::StrCat(response.partition(), "-", offset + 1, "-", response.history());
 }
 
 uint64_t OldestOffsetOf(const absl::Status& status) {

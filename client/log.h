@@ -97,6 +97,11 @@ class Log {
   std::unique_ptr<Impl> impl_;
 };
 
+// Returns the position behind the record of `response` that has this offset. Save it for each
+// partition, and resume with these as `positions`. Unlike an offset, it fails at another cluster or
+// history [L-44].
+std::string PositionBehind(const log::v1::ReadResponse& response, uint64_t offset);
+
 // After OFFSET_OUT_OF_RANGE, these return where the partition begins and ends. Otherwise they are
 // 0.
 uint64_t OldestOffsetOf(const absl::Status& status);

@@ -12,7 +12,6 @@
 #include <mutex>
 #include <optional>
 #include <thread>
-#include <type_traits>
 #include <utility>
 #include <vector>
 
@@ -64,12 +63,6 @@ class PipelineThread {
     const RequestSizes sizes = SizesOf(*request);
     operation->size_bytes = sizes.request_bytes;
     operation->error = CheckLimits(sizes, limits_);
-    if constexpr (!std::is_same_v<Request, kv::v1::GetRequest>) {
-      if (!request->idempotency_key().empty()) {
-        operation->error =
-            InvalidRequestError("a pipeline takes no idempotency key; use a single call");
-      }
-    }
     Request* const kept = (operation->message.*field)();
     kept->Swap(request);
     operation->collection = &kept->collection();

@@ -7,9 +7,11 @@
 #include <algorithm>
 #include <charconv>
 #include <chrono>
+#include <set>
 
 #include "absl/strings/str_cat.h"
 #include "api/route/retry_policy.h"
+#include "api/text/reason.h"
 #include "client/internal/attempts.h"
 #include "client/internal/delivery_time.h"
 #include "client/internal/position_watch.h"
@@ -44,6 +46,7 @@ using Clock = std::chrono::steady_clock;
 // These limits are those of rasputin/txn/v1/txn.proto.
 constexpr int kIntervalRowsMax = 1000;
 constexpr size_t kKeyBytesMax = 1 << 20;
+constexpr size_t kGetsPerBatchMax = 1024;
 // A longer pause would leave a busy key to those who have just won it.
 constexpr auto kPauseMax = std::chrono::milliseconds(64);
 // With less time left, a transaction does not ask for a turn again.
@@ -100,6 +103,17 @@ bool CoversAtOneInstant(const kv::v1::ScanResponse& response, const std::string&
          (covered.end().empty() || (!end.empty() && end <= covered.end()));
 }
 
+// Leaves the first `limit` rows of a scan, and those of `seen` up to them. Returns the last key.
+std::string CutToLimit(size_t limit, bool reverse, Transaction::Rows* rows,
+                       std::vector<txn::v1::KeyVersion>* seen) {
+  while (rows->size() > limit) rows->erase(reverse ? rows->begin() : --rows->end());
+  std::string last = reverse ? rows->begin()->first : rows->rbegin()->first;
+  while (!seen->empty() && (reverse ? seen->back().key() < last : seen->back().key() > last)) {
+    seen->pop_back();
+  }
+  return last;
+}
+
 }  // namespace
 
 absl::StatusOr<std::optional<std::string>> Transaction::Get(const std::string& key,
@@ -118,6 +132,39 @@ absl::StatusOr<std::optional<std::string>> Transaction::Get(const std::string& k
   return std::optional(sum);
 }
 
+absl::StatusOr<std::vector<std::optional<std::string>>> Transaction::GetMany(
+    const std::vector<std::string>& keys, const std::string& collection) {
+  CHECK(!outcome_.has_value()) << kEnded;
+  if (run_ != nullptr && !run_->checks.conflict().ok()) return run_->checks.conflict();
+  const std::string name = NameOf(collection);
+  std::vector<std::string> unread;
+  std::set<absl::string_view> named;
+  for (const std::string& key : keys) {
+    const auto written = writes_.find({name, key});
+    const bool is_own = written != writes_.end() && !written->second.has_add();
+    if (!is_own && values_.count({name, key}) == 0 && named.insert(key).second) {
+      unread.push_back(key);
+    }
+  }
+  if (!unread.empty()) {
+    auto found = run_ == nullptr || IsReadOnly() ? FetchInBatches(name, unread)
+                                                 : run_->checks.CheckAndGet(reads_, name, unread);
+    if (!found.ok()) return found.status();
+    for (size_t i = 0; i < unread.size(); ++i) {
+      values_[{name, unread[i]}] = Remember({name, unread[i]}, &(*found)[i]);
+    }
+    if (absl::Status asked = AskForVersion(); !asked.ok()) return asked;
+  }
+  std::vector<std::optional<std::string>> values;
+  for (const std::string& key : keys) {
+    absl::StatusOr<std::optional<std::string>> value = Get(key, name);
+    if (!value.ok()) return value.status();
+    values.push_back(*std::move(value));
+  }
+  if (IsReadOnly()) values_.clear();  // Its reads have no limit, so it must not keep them.
+  return values;
+}
+
 absl::Status Transaction::ShowSum(const Place& place, std::string* value) const {
   const auto written = writes_.find(place);
   if (written == writes_.end() || !written->second.has_add()) return absl::OkStatus();
@@ -128,20 +175,34 @@ absl::StatusOr<std::optional<std::string>> Transaction::Read(const Place& place)
   if (const auto known = values_.find(place); known != values_.end()) return known->second;
   absl::StatusOr<kv::v1::GetResponse> response = Fetch(place);
   if (!response.ok()) return response.status();
-  std::optional<std::string> value;
-  if (response->found()) value = std::move(*response->mutable_value());
-  if (run_ != nullptr && run_->snapshot.has_value()) return value;
-  txn::v1::Comparison& read = reads_.emplace_back();
-  read.set_collection(place.first);
-  read.set_key(place.second);
-  if (response->found()) {
-    read.set_version(response->version());
-  } else {
-    read.set_absent(true);
-  }
+  std::optional<std::string> value = Remember(place, &*response);
+  if (IsReadOnly()) return value;
   values_[place] = value;
   if (absl::Status found = AskForVersion(); !found.ok()) return found;
   return value;
+}
+
+std::optional<std::string> Transaction::Remember(const Place& place,
+                                                 kv::v1::GetResponse* response) {
+  if (!IsReadOnly()) {
+    txn::v1::Comparison& read = reads_.emplace_back();
+    read.set_collection(place.first);
+    read.set_key(place.second);
+    if (response->found()) {
+      read.set_version(response->version());
+    } else {
+      read.set_absent(true);
+    }
+  }
+  if (!response->found()) return std::nullopt;
+  return std::move(*response->mutable_value());
+}
+
+bool Transaction::IsReadOnly() const { return run_ != nullptr && run_->snapshot.has_value(); }
+
+absl::StatusOr<uint64_t> Transaction::VersionFor(const std::string& collection) {
+  if (!IsReadOnly()) return uint64_t{0};
+  return run_->snapshot->VersionFor(collection, Clock::now());
 }
 
 absl::Status Transaction::AskForVersion() {
@@ -155,19 +216,51 @@ absl::Status Transaction::AskForVersion() {
 
 absl::StatusOr<kv::v1::GetResponse> Transaction::Fetch(const Place& place) {
   if (run_ != nullptr && !reads_.empty()) {
-    return run_->checks.CheckAndGet(reads_, place.first, place.second);
+    auto found = run_->checks.CheckAndGet(reads_, place.first, {place.second});
+    if (!found.ok()) return found.status();
+    return std::move(found->front());
   }
   kv::v1::GetRequest request;
   request.set_collection(place.first);
   request.set_key(place.second);
-  if (run_ != nullptr && run_->snapshot.has_value()) {
-    const absl::StatusOr<uint64_t> at = run_->snapshot->VersionFor(place.first, Clock::now());
-    if (!at.ok()) return at.status();
-    request.set_at(*at);
-  }
+  const absl::StatusOr<uint64_t> at = VersionFor(place.first);
+  if (!at.ok()) return at.status();
+  request.set_at(*at);
   absl::StatusOr<kv::v1::GetResponse> response = client_->Get(request);
   if (response.ok() && run_ != nullptr) run_->checks.HoldAt(response->read_version());
   return response;
+}
+
+absl::StatusOr<std::vector<kv::v1::GetResponse>> Transaction::FetchInBatches(
+    const std::string& collection, const std::vector<std::string>& keys) {
+  std::vector<kv::v1::GetResponse> found;
+  while (found.size() < keys.size()) {
+    const absl::StatusOr<uint64_t> at = VersionFor(collection);
+    if (!at.ok()) return at.status();
+    kv::v1::BatchRequest request;
+    request.set_collection(collection);
+    request.set_at(*at);
+    const size_t end = std::min(keys.size(), found.size() + kGetsPerBatchMax);
+    for (size_t i = found.size(); i < end; ++i) {
+      request.add_operations()->mutable_get()->set_key(keys[i]);
+    }
+    absl::StatusOr<kv::v1::BatchResponse> response = client_->Batch(std::move(request));
+    if (!response.ok()) return response.status();
+    for (kv::v1::BatchResult& result : *response->mutable_results()) {
+      if (result.has_get() && !result.get().value_omitted()) {
+        found.push_back(std::move(*result.mutable_get()));
+        continue;
+      }
+      if (result.has_error() &&
+          !api::GivesReason(result.error().message(), api::Reason::kAnswerTooLarge)) {
+        return StatusOf(result.error());
+      }
+      absl::StatusOr<kv::v1::GetResponse> single = Fetch({collection, keys[found.size()]});
+      if (!single.ok()) return single.status();
+      found.push_back(*std::move(single));
+    }
+  }
+  return found;
 }
 
 size_t Transaction::OwnRows(const Place& start, const std::string& end, Rows* rows) const {
@@ -188,23 +281,38 @@ size_t Transaction::OwnRows(const Place& start, const std::string& end, Rows* ro
 absl::StatusOr<Transaction::Rows> Transaction::Scan(const std::string& start,
                                                     const std::string& end, size_t limit,
                                                     const std::string& collection) {
+  return ScanRows({NameOf(collection), start}, end, limit, /*reverse=*/false);
+}
+
+absl::StatusOr<Transaction::ReverseRows> Transaction::ScanReverse(const std::string& start,
+                                                                  const std::string& end,
+                                                                  size_t limit,
+                                                                  const std::string& collection) {
+  absl::StatusOr<Rows> rows = ScanRows({NameOf(collection), start}, end, limit, /*reverse=*/true);
+  if (!rows.ok()) return rows.status();
+  ReverseRows reversed;
+  reversed.merge(*rows);
+  return reversed;
+}
+
+absl::StatusOr<Transaction::Rows> Transaction::ScanRows(const Place& start, const std::string& end,
+                                                        size_t limit, bool reverse) {
   CHECK(!outcome_.has_value()) << kEnded;
   if (run_ != nullptr && !run_->checks.conflict().ok()) return run_->checks.conflict();
   Rows rows;
-  if (!end.empty() && start >= end) return rows;
-  const std::string name = NameOf(collection);
-  const size_t deletions = OwnRows({name, start}, end, &rows);
+  if (!end.empty() && start.second >= end) return rows;
+  const std::string& name = start.first;
+  const size_t deletions = OwnRows(start, end, &rows);
+  const absl::StatusOr<uint64_t> at = VersionFor(name);
+  if (!at.ok()) return at.status();
+  const bool read_only = IsReadOnly();
   kv::v1::ScanRequest request;
   request.set_collection(name);
-  request.set_start(start);
+  request.set_start(start.second);
   request.set_end(end);
+  request.set_reverse(reverse);
   if (limit != 0) request.set_limit(std::max(limit, limit + deletions));
-  const bool read_only = run_ != nullptr && run_->snapshot.has_value();
-  if (read_only) {
-    const absl::StatusOr<uint64_t> at = run_->snapshot->VersionFor(name, Clock::now());
-    if (!at.ok()) return at.status();
-    request.set_at(*at);
-  }
+  request.set_at(*at);
   request.set_each_page(!read_only);
   std::vector<txn::v1::KeyVersion> seen;
   size_t key_bytes = 0;
@@ -228,17 +336,22 @@ absl::StatusOr<Transaction::Rows> Transaction::Scan(const std::string& start,
                                             " bytes of keys, which a commit cannot compare; give "
                                             "it a limit, or read a snapshot with `read_only`"));
   }
-  const bool full = limit != 0 && rows.size() >= limit;
-  if (full) {
+  Place seen_start = start;
+  std::string seen_end = end;
+  if (limit != 0 && rows.size() >= limit) {
     // What lies behind the last row has no effect on the result, and may change.
-    while (rows.size() > limit) rows.erase(--rows.end());
-    while (!seen.empty() && seen.back().key() > rows.rbegin()->first) seen.pop_back();
+    const std::string last = CutToLimit(limit, reverse, &rows, &seen);
+    if (reverse) {
+      seen_start.second = last;
+    } else {
+      seen_end = KeyAfter(last);
+    }
   }
-  const std::string seen_end = full ? KeyAfter(rows.rbegin()->first) : end;
+  if (reverse) std::reverse(seen.begin(), seen.end());
   if (run_ == nullptr) {
-    Protect({name, start}, seen_end, std::move(seen));
+    Protect(seen_start, seen_end, std::move(seen));
   } else if (!read_only) {
-    absl::Status checked = ProtectInRun({name, start}, seen_end, std::move(seen), *first);
+    absl::Status checked = ProtectInRun(seen_start, seen_end, std::move(seen), *first);
     if (checked.ok()) checked = AskForVersion();
     if (!checked.ok()) return checked;
   }

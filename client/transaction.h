@@ -34,6 +34,7 @@ struct TransactionRun;
 class Transaction {
  public:
   using Rows = std::map<std::string, std::string>;
+  using ReverseRows = std::map<std::string, std::string, std::greater<>>;
 
   // The client must outlive the transaction.
   explicit Transaction(Client* client) : client_(client) {}
@@ -42,10 +43,16 @@ class Transaction {
   // RunTransaction, a read fails with a conflict if an earlier one is out of date. Return that.
   absl::StatusOr<std::optional<std::string>> Get(const std::string& key,
                                                  const std::string& collection = "");
+  // Returns what Get would for each key, in their order, but takes one round trip for all [L-31].
+  absl::StatusOr<std::vector<std::optional<std::string>>> GetMany(
+      const std::vector<std::string>& keys, const std::string& collection = "");
   // Returns the first `limit` rows from `start` to before `end`. 0 and "" set no bound. A new key
   // among them fails the commit too. The keys count towards the 1 MiB that a commit may name.
   absl::StatusOr<Rows> Scan(const std::string& start, const std::string& end, size_t limit = 0,
                             const std::string& collection = "");
+  // Works like Scan, but returns the last `limit` rows, in descending order.
+  absl::StatusOr<ReverseRows> ScanReverse(const std::string& start, const std::string& end,
+                                          size_t limit = 0, const std::string& collection = "");
 
   // The last write of a key counts.
   void Set(std::string key, std::string value, const std::string& collection = "");
@@ -83,6 +90,16 @@ class Transaction {
   // Returns the value without the transaction's own writes.
   absl::StatusOr<std::optional<std::string>> Read(const Place& place);
   absl::StatusOr<kv::v1::GetResponse> Fetch(const Place& place);
+  // Reads keys that nothing has to check now, in batches.
+  absl::StatusOr<std::vector<kv::v1::GetResponse>> FetchInBatches(
+      const std::string& collection, const std::vector<std::string>& keys);
+  // Has the commit compare a key with what was read, and returns its value.
+  std::optional<std::string> Remember(const Place& place, kv::v1::GetResponse* response);
+  bool IsReadOnly() const;
+  // Returns the version at which to read a collection, or 0 for its newest state.
+  absl::StatusOr<uint64_t> VersionFor(const std::string& collection);
+  absl::StatusOr<Rows> ScanRows(const Place& start, const std::string& end, size_t limit,
+                                bool reverse);
   // Puts the transaction's own sets and adds into `rows`, and returns the number of its deletions.
   size_t OwnRows(const Place& start, const std::string& end, Rows* rows) const;
   // Applies the transaction's own add to a value that was read, if there is such an add.

@@ -153,6 +153,9 @@ constexpr std::pair<const char*, Command> kFunctions[] = {
     {"snapshot", TakeSnapshot},
     {"watch", Watch},
     {"subscribe", Subscribe},
+    {"subscriber create", SubscriberCreate},
+    {"subscriber ls", SubscriberLs},
+    {"subscriber remove", SubscriberRemove},
     {"client-lease grant", ClientLeaseGrant},
     {"client-lease keep-alive", ClientLeaseKeepAlive},
     {"client-lease revoke", ClientLeaseRevoke},
@@ -257,7 +260,8 @@ absl::Status Prepare(const std::string& endpoints, Context* context) {
   // These wait for events. A short wait must not make their attempts shorter still.
   const bool waits = name == "watch" || name == "subscribe" || name == "client-lease keep-alive";
   const bool locks = name == "lock" || name == "elect";
-  context->options.logger = ClientLogger::Silent();  // Commands report failures themselves.
+  context->options.logger = ClientLogger::Silent();   // Commands report failures themselves.
+  context->options.subscribes_at_older_nodes = true;  // A backup goes on during an upgrade.
   if (waits || locks) context->options.deadline = std::max(*timeout, ClientOptions().deadline);
   // What the user said holds for the whole command, however many calls it makes. Others repeat
   // their calls, and say so.

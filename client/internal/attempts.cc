@@ -89,11 +89,12 @@ class Attempts {
       if (learned) error = WeighAsLearned(std::move(error));
       const AttemptJudge::Next next = Failed(error, channel.get());
       NoteError(error);
-      if (next.decision.retry) {
+      const bool repeats = next.decision.retry && !options_.once;
+      if (repeats) {
         endpoints_->logger().OnRepeat(endpoints_->AddressOf(channel.get()), error.message);
       }
       if (MovesOn(error)) endpoints_->Leave(channel.get());
-      if (!next.decision.retry) return judge_.Conclude(next.status);
+      if (!repeats) return judge_.Conclude(next.status);
       last_answer_ = error.detail.has_value() ? next.status : absl::OkStatus();
       ReportRetry(error);
       wait.Pause(next.decision.wait);

@@ -55,6 +55,8 @@ struct AttemptOptions {
   bool outlasts_overload = false;
   // It is set for a call with one response whose attempt may end early at a silent node [L-35].
   std::optional<size_t> request_bytes{};
+  // The call ends with its first attempt.
+  bool once = false;
 };
 
 struct AttemptHooks {

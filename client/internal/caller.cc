@@ -125,6 +125,7 @@ absl::Status Caller::CallUntil(Clock::time_point end, const CallPlan& plan,
   options.cluster_id = options_->cluster_id;
   options.waiting = plan.waiting;
   options.outlasts_overload = plan.outlasts_overload;
+  options.once = plan.once;
   options.request_bytes = plan.request_bytes;
   options.seed = shared_->seed.fetch_add(1);
   options.cancellation = cancellation.get();

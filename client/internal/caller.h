@@ -51,6 +51,8 @@ struct CallPlan {
   bool stale = false;
   // It is a commit that waits in the client while many others are under way.
   bool queues = false;
+  // The call makes a single attempt.
+  bool once = false;
   // Caller::Exchange sets it. Any other call counts as a transfer [L-35].
   std::optional<size_t> request_bytes{};
 };

@@ -8,8 +8,13 @@
 #include <chrono>
 #include <cstdint>
 #include <memory>
+#include <optional>
+#include <string>
 #include <utility>
 
+#include "absl/strings/str_cat.h"
+#include "api/text/reason.h"
+#include "client/internal/acknowledger.h"
 #include "client/internal/change_cursor.h"
 #include "client/internal/lasting_stream.h"
 #include "rasputin/change/v1/change.grpc.pb.h"
@@ -28,17 +33,46 @@ constexpr auto kWatchTimeMin = std::chrono::milliseconds(50);
 // The answer of a far node may miss a call that is shorter than this [L-13].
 constexpr auto kFarWatchTime = std::chrono::seconds(1);
 
-class Subscription : public Reader<SubscribeResponse> {
+absl::Status CheckStart(const SubscribeRequest& request) {
+  const bool has_position = !request.position().empty();
+  if (!request.name().empty() && (has_position || request.after() != 0)) {
+    return InvalidRequestError(
+        "a named subscriber goes on behind its stored position; leave out the position or version");
+  }
+  if (has_position && request.after() != 0) {
+    return InvalidRequestError("give either a position or a version to begin after, not both");
+  }
+  return CheckPositionText(request.position());
+}
+
+class ChangeStream : public Subscription {
  public:
-  Subscription(Caller caller, SubscribeRequest request, const WaitOptions& wait)
-      : stream_(std::move(caller), kSubscribePath, wait),
+  ChangeStream(const Caller& caller, SubscribeRequest request, const WaitOptions& wait)
+      : stream_(caller, kSubscribePath, wait),
         request_(std::move(request)),
-        cursor_(request_.after()) {}
+        cursor_(request_.after()),
+        takes_older_nodes_(caller.options().subscribes_at_older_nodes) {
+    if (!request_.name().empty()) named_.emplace(caller, request_.collection(), request_.name());
+  }
+
+  absl::Status Acknowledge() override {
+    if (!named_.has_value()) {
+      return UnmetConditionError(
+          "only a subscription with a name can be acknowledged; save its position yourself");
+    }
+    return cursor_.position().empty() ? absl::OkStatus() : named_->Store(cursor_.position());
+  }
 
  private:
   using Event = LastingStream<SubscribeResponse>::Event;
 
   absl::StatusOr<bool> Read(SubscribeResponse* response) override {
+    if (!opened_) {
+      if (absl::Status valid = CheckStart(request_); !valid.ok()) return valid;
+    } else if (named_.has_value()) {
+      absl::Status marked = named_->Mark(cursor_.position(), stream_.wait());
+      if (!marked.ok()) return marked;
+    }
     while (true) {
       const absl::StatusOr<Event> event =
           std::exchange(opened_, true) ? stream_.Read(response) : Event::kBreak;
@@ -46,6 +80,11 @@ class Subscription : public Reader<SubscribeResponse> {
       if (*event == Event::kEndOfWait) return false;
       if (*event == Event::kBreak) {
         if (absl::Status opened = Open(response); !opened.ok()) return opened;
+      }
+      if (response->position().empty() && !takes_older_nodes_) {
+        return api::Because(
+            api::Reason::kNodeTooOld,
+            UnmetConditionError(absl::StrCat("the node gives no positions; ", kUpgradeAdvice)));
       }
       if (!response->history().empty()) request_.set_history(response->history());
       absl::StatusOr<bool> ready = cursor_.Take(response);
@@ -57,27 +96,52 @@ class Subscription : public Reader<SubscribeResponse> {
   }
 
   absl::Status Open(SubscribeResponse* first) {
-    const absl::StatusOr<uint64_t> after = cursor_.BeginStream();
-    if (!after.ok()) return after.status();
-    request_.set_after(*after);
-    // A node that does not know the field belongs to a cluster without baselines, and its stream
-    // breaks before the cluster version reaches 16.
-    SubscribeRequest plain = request_;
-    plain.clear_baselines();
-    return stream_.Open(stream_.Plan(), request_, first, request_.baselines() ? &plain : nullptr);
+    const absl::StatusOr<uint64_t> mark = cursor_.BeginStream();
+    if (!mark.ok()) return mark.status();
+    // Without a mark, nothing has come yet, and the request still says where to begin.
+    SubscribeRequest by_version = request_;
+    if (*mark != 0) {
+      by_version.clear_position();
+      by_version.set_after(*mark);
+    }
+    SubscribeRequest request = by_version;
+    if (!cursor_.position().empty()) {
+      request.clear_after();
+      request.clear_history();
+      request.set_position(cursor_.position());
+    }
+    // A node that does not know baselines belongs to a cluster without them, and its stream breaks
+    // before the cluster version reaches 16. Only a history lets it notice a foreign version.
+    SubscribeRequest for_old_node = request_.history().empty() ? request : by_version;
+    for_old_node.clear_baselines();
+    const bool has_older_form =
+        request.baselines() || (takes_older_nodes_ && request.name().empty() &&
+                                request.position() != for_old_node.position());
+    return stream_.Open(stream_.Plan(), request, first, has_older_form ? &for_old_node : nullptr);
   }
 
   LastingStream<SubscribeResponse> stream_;
   SubscribeRequest request_;
   ChangeCursor cursor_;
+  const bool takes_older_nodes_;
   bool opened_ = false;
+  std::optional<Acknowledger> named_;
 };
 
 }  // namespace
 
-std::unique_ptr<Reader<SubscribeResponse>> OpenChanges(Caller caller, SubscribeRequest request,
-                                                       const WaitOptions& wait) {
-  return std::make_unique<Subscription>(std::move(caller), std::move(request), wait);
+absl::Status CheckPositionText(const std::string& position) {
+  if (position.empty() || position.find_first_not_of("0123456789") != std::string::npos) {
+    return absl::OkStatus();
+  }
+  return InvalidRequestError(
+      "a number is not a position, because it does not name its cluster; save the `position` of "
+      "what you have processed, and pass that");
+}
+
+std::unique_ptr<Subscription> OpenChanges(const Caller& caller, SubscribeRequest request,
+                                          const WaitOptions& wait) {
+  return std::make_unique<ChangeStream>(caller, std::move(request), wait);
 }
 
 absl::StatusOr<change::v1::WatchResponse> RunWatch(const Caller& caller,

@@ -17,9 +17,8 @@ absl::StatusOr<uint64_t> ChangeCursor::BeginStream() {
   held_.Clear();
   if (unremembered_to_ <= mark_) return mark_;
   return absl::ResourceExhaustedError(
-      absl::StrCat("the stream broke too far ahead of its mark to go on without repeats; subscribe "
-                   "after version ",
-                   mark_, " and expect some changes again"));
+      "the stream broke too far ahead of its mark to go on without repeats; subscribe after the "
+      "last position, and expect some changes again");
 }
 
 absl::StatusOr<bool> ChangeCursor::Take(change::v1::SubscribeResponse* response) {
@@ -33,8 +32,12 @@ absl::StatusOr<bool> ChangeCursor::Take(change::v1::SubscribeResponse* response)
   }
   const bool partial = response->partial();
   if (partial && response->complete_to() <= mark_) return false;
-  mark_ = std::max(mark_, response->complete_to());
+  if (response->complete_to() >= mark_) {
+    mark_ = response->complete_to();
+    position_.swap(*response->mutable_position());
+  }
   response->Clear();
+  response->set_position(position_);
   response->set_complete_to(mark_);
   change::v1::SubscribeResponse rest;
   for (change::v1::Change& change : *held_.mutable_changes()) {

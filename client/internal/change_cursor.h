@@ -24,10 +24,13 @@ class ChangeCursor {
   explicit ChangeCursor(uint64_t after, size_t bytes_max = 64 << 20)
       : mark_(after), bytes_max_(bytes_max) {}
 
-  // Returns the `after` of a new stream, or an error if its repeats could not be recognised.
+  // Returns the mark at which a new stream begins, or an error if its repeats could not be
+  // recognised.
   absl::StatusOr<uint64_t> BeginStream();
   // Turns a response of the stream into one for the user. Returns false if there is none yet.
   absl::StatusOr<bool> Take(change::v1::SubscribeResponse* response);
+  // Stands for the mark. It is empty until a node has given one.
+  const std::string& position() const { return position_; }
 
  private:
   // Returns false if the change was passed on before.
@@ -35,6 +38,7 @@ class ChangeCursor {
   void Forget();
 
   uint64_t mark_;
+  std::string position_;
   const size_t bytes_max_;
   change::v1::SubscribeResponse held_;
   // Holds the version, key and position of each change.

@@ -48,6 +48,7 @@ class LastingStream {
         wait_{cancellation_.get(), std::min(wait.until, caller_.options().ends_at)} {}
 
   CallPlan Plan() const { return PlanOfWaiting(caller_.options(), wait_); }
+  const WaitOptions& wait() const { return wait_; }
 
   // Finds a node that gives a first response. Only a node that refuses `request` as invalid gets
   // `for_old_node`.

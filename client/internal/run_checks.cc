@@ -15,22 +15,27 @@ absl::Status ConflictOf(const txn::v1::CommitResponse& response) {
 
 absl::Status RunChecks::Check(const Reads& reads) { return Ask(reads, {}).status(); }
 
-absl::StatusOr<kv::v1::GetResponse> RunChecks::CheckAndGet(const Reads& reads,
-                                                           const std::string& collection,
-                                                           const std::string& key) {
+absl::StatusOr<std::vector<kv::v1::GetResponse>> RunChecks::CheckAndGet(
+    const Reads& reads, const std::string& collection, const std::vector<std::string>& keys) {
   txn::v1::CommitRequest request;
-  txn::v1::Operation* const get = request.add_operations();
-  get->set_collection(collection);
-  get->mutable_get()->set_key(key);
+  for (const std::string& key : keys) {
+    txn::v1::Operation* const get = request.add_operations();
+    get->set_collection(collection);
+    get->mutable_get()->set_key(key);
+  }
   absl::StatusOr<txn::v1::CommitResponse> response = Ask(reads, request);
   if (!response.ok()) return response.status();
-  if (response->results_size() != 1 || !response->results(0).has_get() ||
-      response->results(0).get().value_omitted()) {
+  std::vector<kv::v1::GetResponse> found;
+  for (auto& result : *response->mutable_results()) {
+    if (!result.has_get() || result.get().value_omitted()) break;
+    found.push_back(std::move(*result.mutable_get()));
+  }
+  if (found.size() != keys.size()) {
     summary_.clear();
     return absl::InternalError("the node has answered a read without its value; try again");
   }
-  ++summarized_;
-  return std::move(*response->mutable_results(0)->mutable_get());
+  summarized_ += keys.size();
+  return found;
 }
 
 absl::Status RunChecks::Lose(const txn::v1::CommitResponse& response) {

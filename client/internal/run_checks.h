@@ -33,9 +33,10 @@ class RunChecks {
   void HoldAt(uint64_t version) { version_ = version; }
   // Fails unless all reads hold at one moment. A conflict ends the run.
   absl::Status Check(const Reads& reads);
-  // Also gets a key at that moment. After a success, the caller must add that read to `reads`.
-  absl::StatusOr<kv::v1::GetResponse> CheckAndGet(const Reads& reads, const std::string& collection,
-                                                  const std::string& key);
+  // Also gets different keys at that moment. After a success, the caller must add these reads to
+  // `reads`.
+  absl::StatusOr<std::vector<kv::v1::GetResponse>> CheckAndGet(
+      const Reads& reads, const std::string& collection, const std::vector<std::string>& keys);
   // Ends the run, because a comparison of its reads has failed. Returns the conflict.
   absl::Status Lose(const txn::v1::CommitResponse& response);
 

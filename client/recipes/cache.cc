@@ -59,7 +59,7 @@ Cache::Cache(Client* client, const CacheOptions& options)
 
 Cache::~Cache() {
   if (guard_->IsInherited()) {
-    Abandon(&closing_, &history_, &advanced_, &state_, &status_, &dropped_, &thread_);
+    Abandon(&closing_, &position_, &advanced_, &state_, &status_, &dropped_, &thread_);
     return;
   }
   closing_.Cancel();
@@ -141,7 +141,7 @@ absl::Status Cache::Load() {
   if (!status.ok() || closing_.cancelled()) return status;
   const std::lock_guard<std::mutex> lock(mutex_);
   std::swap(state_, loaded);
-  history_.clear();
+  position_.clear();
   status_ = dropped_ = absl::OkStatus();
   advanced_.notify_all();
   return status;
@@ -152,10 +152,10 @@ absl::Status Cache::Follow() {
   request.set_collection(options_.collection);
   request.set_start(options_.prefix);
   request.set_end(EndOfPrefix(options_.prefix));
-  request.set_after(version());
-  request.set_history(history_);
+  request.set_position(position_);
+  if (position_.empty()) request.set_after(version());
   const auto apply = [this](const change::v1::SubscribeResponse& response) {
-    history_ = response.history();
+    position_ = response.position();
     Apply(response);
     return !too_large_;
   };
@@ -173,7 +173,7 @@ void Cache::Apply(const change::v1::SubscribeResponse& response) {
     }
   }
   state_.version = response.complete_to();
-  // No change reports an expiry [T-24].
+  // The deletion of an expired key comes later than its expiry.
   while (!state_.expiries.empty() && state_.expiries.begin()->first <= state_.version) {
     state_.Erase(state_.expiries.begin()->second);
   }

@@ -97,7 +97,7 @@ class Cache {
   Cancellation closing_;
   // Only the thread that loads and follows uses these two.
   bool too_large_ = false;
-  std::string history_;  // The version belongs to this history.
+  std::string position_;  // It stands for the version, and is empty right after a load.
   mutable std::mutex mutex_;
   mutable std::condition_variable advanced_;
   State state_;

@@ -89,8 +89,11 @@ absl::Status ChangeRecorder::SaveChanges(uint64_t* to, const AddRecord& add) {
   const auto until = std::chrono::steady_clock::now() + kPieceTimeMax;
   while (true) {
     for (; next_ < received_.changes_size(); ++next_) {
-      const Record& change = received_.changes(next_);
+      Record& change = *received_.mutable_changes(next_);
       if (change.version() > *to) return absl::OkStatus();
+      // A restore goes by the saved expiry of the key, if the backup has that key at all.
+      if (change.expired()) continue;
+      change.clear_transaction();
       absl::Status status = copier_ == nullptr ? add(change) : copier_->SaveChange(change, add);
       if (!status.ok()) return status;
       if (std::chrono::steady_clock::now() > until) *to = change.version();

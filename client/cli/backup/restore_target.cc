@@ -2,6 +2,7 @@
 
 #include "client/cli/backup/restore_target.h"
 
+#include <algorithm>
 #include <cstdint>
 #include <optional>
 #include <set>
@@ -110,7 +111,7 @@ absl::Status RestoreTarget::CheckNoHistory() const {
   for (uint64_t oldest = 1; oldest > request.after(); oldest = OldestVersionOf(status)) {
     request.set_after(oldest);
     status = cluster_->client.Subscribe(request, [&](const auto& page) {
-      has_changes = !page.changes().empty();
+      has_changes = !std::ranges::all_of(page.changes(), &change::v1::Change::expired);
       return !has_changes && page.complete_to() < now->version();
     });
   }
@@ -157,7 +158,8 @@ absl::Status RestoreTarget::CheckEmpty() {
 absl::StatusOr<uint64_t> RestoreTarget::CountKeys(uint64_t limit) const {
   kv::v1::ScanRequest scan;
   scan.set_collection(api::ServedName(collection_));
-  scan.set_limit(limit);
+  // A count with a limit reads the keys, which also works below cluster version 16.
+  scan.set_limit(limit == 0 ? uint64_t{1} << 62 : limit);
   scan.set_each_page(true);  // A seal or the closing keeps the writers out wherever that matters.
   return cluster_->client.Count(scan);
 }

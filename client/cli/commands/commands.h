@@ -83,6 +83,9 @@ int KvImport(const Context& context);
 int KvDelPrefix(const Context& context);  // This is `kv del --prefix`.
 int Watch(const Context& context);
 int Subscribe(const Context& context);
+int SubscriberCreate(const Context& context);
+int SubscriberLs(const Context& context);
+int SubscriberRemove(const Context& context);
 int ClientLeaseGrant(const Context& context);
 int ClientLeaseKeepAlive(const Context& context);
 int ClientLeaseRevoke(const Context& context);

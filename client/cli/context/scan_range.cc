@@ -8,6 +8,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "client/cli/context/progress.h"
 #include "client/cli/context/time_flags.h"
 #include "client/status.h"
 
@@ -32,18 +33,19 @@ absl::StatusOr<ReadState> ReadStateOf(const CommandLine& line) {
   return ReadState{*at, *staleness, *at_least};
 }
 
-absl::StatusOr<kv::v1::ScanRequest> ScanRangeOf(const Context& context) {
+absl::StatusOr<kv::v1::ScanRequest> ScanRangeOf(const Context& context, size_t first_operand) {
   const CommandLine& line = context.line;
   const bool by_prefix = line.Has("prefix");
-  absl::StatusOr<std::string> start = BytesOf(line.Operand(0), context.hex(), "START");
+  absl::StatusOr<std::string> start = BytesOf(line.Operand(first_operand), context.hex(), "START");
   if (!start.ok()) return start.status();
-  absl::StatusOr<std::string> end = BytesOf(line.Operand(1), context.hex(), "END");
+  absl::StatusOr<std::string> end = BytesOf(line.Operand(first_operand + 1), context.hex(), "END");
   if (!end.ok()) return end.status();
   if (by_prefix) {
     const absl::StatusOr<std::string> prefix =
         BytesOf(line.Text("prefix"), context.hex(), "--prefix");
     if (!prefix.ok()) return prefix.status();
-    if (line.operands().size() > 1 || (!start->empty() && !absl::StartsWith(*start, *prefix))) {
+    if (line.operands().size() > first_operand + 1 ||
+        (!start->empty() && !absl::StartsWith(*start, *prefix))) {
       return absl::InvalidArgumentError(
           "give either --prefix or START and END; beside --prefix, START must begin with it");
     }
@@ -66,6 +68,21 @@ absl::StatusOr<kv::v1::ScanRequest> ScanRangeOf(const Context& context) {
   request.set_start(*std::move(start));
   request.set_end(*std::move(end));
   return request;
+}
+
+absl::StatusOr<uint64_t> CountKeysOf(const Context& context, kv::v1::ScanRequest request,
+                                     uint64_t* read_version) {
+  request.set_count_only(true);
+  Progress progress(context, "keys counted");
+  uint64_t count = 0;
+  const auto add = [&](const kv::v1::ScanResponse& page) {
+    progress.Show(count += page.count());
+    *read_version = page.read_version();
+    return true;
+  };
+  const absl::Status status = Client(context.options).OpenScan(std::move(request))->ForEach(add);
+  if (!status.ok()) return status;
+  return count;
 }
 
 int FailScan(const Context& context, const absl::Status& error) {

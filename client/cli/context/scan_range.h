@@ -5,6 +5,7 @@
 #ifndef RASPUTIN_CLIENT_CLI_CONTEXT_SCAN_RANGE_H_
 #define RASPUTIN_CLIENT_CLI_CONTEXT_SCAN_RANGE_H_
 
+#include <cstddef>
 #include <cstdint>
 #include <string>
 
@@ -25,7 +26,10 @@ absl::StatusOr<ReadState> ReadStateOf(const CommandLine& line);
 
 // Collection, start, end and state. START may stand beside --prefix if it begins with it: so a
 // command that broke off goes on.
-absl::StatusOr<kv::v1::ScanRequest> ScanRangeOf(const Context& context);
+absl::StatusOr<kv::v1::ScanRequest> ScanRangeOf(const Context& context, size_t first_operand = 0);
+// Has the nodes count the keys of a scan, and shows the progress.
+absl::StatusOr<uint64_t> CountKeysOf(const Context& context, kv::v1::ScanRequest request,
+                                     uint64_t* read_version);
 
 // Explains the error of a scan, and returns its exit code.
 int FailScan(const Context& context, const absl::Status& error);

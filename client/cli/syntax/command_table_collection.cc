@@ -62,6 +62,9 @@ CommandRow LogReadCommand(const FlagRow& collection) {
        kStale,
        kAt,
        {"partition", "NUMBER", "", "Reads only this partition."},
+       {"after", "POSITION", "",
+        "Goes on behind the `position` of a record in JSON. Repeat it for each partition; the "
+        "others begin at their oldest record."},
        {"from", "OFFSET", "",
         "Begins at this offset. It needs --partition unless only 0 is in use."},
        {"from-time", "TIME", "", "Begins at a time like 2026-03-01T12:00:00Z or -5m."},

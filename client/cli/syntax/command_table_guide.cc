@@ -14,7 +14,7 @@ namespace {
 std::vector<GroupRow> GroupRows() {
   return {
       {"Keys", {"kv"}},
-      {"Transactions and changes", {"txn", "snapshot", "watch", "subscribe"}},
+      {"Transactions and changes", {"txn", "snapshot", "watch", "subscribe", "subscriber"}},
       {"Locks, elections and client leases", {"lock", "elect", "client-lease"}},
       {"Collections", {"collection"}},
       {"Logs", {"log"}},
@@ -58,6 +58,8 @@ std::vector<AliasRow> AliasRows(const std::vector<CommandRow>& commands) {
       {"user get", "user ls"},
       {"role add", "role create"},
       {"role get", "role ls"},
+      {"subscriber rm", "subscriber remove"},
+      {"subscriber delete", "subscriber remove"},
       {"object delete", "object rm"},
   };
   for (const CommandRow& command : commands) {
@@ -98,7 +100,8 @@ std::vector<std::pair<std::string, std::string>> AdviceRows() {
       {"--write-out", "use --output json"},
       {"--cacert", certs},
       {"--cert", certs},
-      {"--rev", "use --at to read an earlier version, and --after to follow changes from one"},
+      {"--rev",
+       "use --at to read an earlier version, and `subscribe --after-version` to follow one"},
       {"--count-only", "use `rasputin kv count`"},
       {"--order", "use `rasputin kv scan --reverse`"},
       {"--from-key", "use `rasputin kv scan START`"},
@@ -178,6 +181,9 @@ std::vector<std::string> DataExamples() {
       "snapshot --prefix accounts/ --hold 5min",
       "watch config --timeout 1min",
       "subscribe --prefix orders/ --after -5min",
+      "subscribe --prefix orders/ --name mailer --output json >> orders.jsonl",
+      "subscriber create mailer --prefix orders/",
+      "subscriber remove mailer",
       "lock locks/report -- ./report.sh --monthly",
       "lock locks/report --timeout 5s -- printenv RASPUTIN_LOCK_TOKEN",
       "elect leaders/scheduler 10.0.0.7:80 -- ./scheduler",

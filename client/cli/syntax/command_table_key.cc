@@ -96,7 +96,8 @@ std::vector<CommandRow> KvCommands() {
        "[KEY]",
        "Removes a key and shows the value it had; exit code 1 if there was none. With --prefix "
        "instead of KEY it removes all keys with that prefix: it counts them, asks on a terminal, "
-       "and gives up after a minute without progress. Repeating it is safe.",
+       "and gives up after a minute without progress. Keys that are written meanwhile stay. "
+       "Repeating it is safe.",
        {kCollection,
         kHex,
         {"raw", "", "", "Writes the bytes of the value alone."},
@@ -107,9 +108,7 @@ std::vector<CommandRow> KvCommands() {
       KvScanRow(),
       {"kv count",
        "[START] [END]",
-       "Counts the keys from START (inclusive) to END (exclusive), as of one moment. It reads "
-       "every "
-       "key, but no value.",
+       "Counts the keys from START (inclusive) to END (exclusive), as of one moment.",
        {kCollection, kHex, kPrefix, kEachPage, kAt}},
   };
 }
@@ -349,19 +348,47 @@ std::vector<CommandRow> ChangeCommands() {
         {"prefix", "PREFIX", "", "Watches all keys that begin with this, instead of KEY."}}},
       {"subscribe",
        "[START] [END]",
-       "Shows every change of the keys, one a line. A line `mark` says that all changes up to its "
-       "version were shown; go on from there with --after. The first line is a mark, and tells "
-       "that the subscription has begun. With --output json, each line is one "
-       "object. It runs for ever unless --timeout or --limit is given. Exit code 4 if the history "
-       "is gone.",
+       "Shows every change of the keys, one a line: `set`, `del` or `expire`. A line `mark` says "
+       "that all changes up to its version were shown, and ends with the position for --after. The "
+       "first line is a mark, and tells that the subscription has begun. With --output json, each "
+       "line is one object. It runs for ever unless --timeout or --limit is given. Exit code 4 if "
+       "the history is gone.",
        {kCollection,
         kHex,
         kPrefix,
-        after,
+        {"after", "POSITION", "",
+         "Begins after the position of a mark, a time like 2026-03-01T12:00:00Z, or a time ago "
+         "like -5m, instead of now."},
+        {"after-version", "VERSION", "", "Begins after a version, such as that of a snapshot."},
+        {"name", "NAME", "",
+         "Goes on where this subscriber has stopped, and stores how far the output got. Name the "
+         "same keys as for `subscriber create`."},
+        {"at-most-once", "", "",
+         "Lets --name write to a pipe. Changes count as processed once the pipe has them, so they "
+         "are lost if its reader fails."},
+        {"previous", "", "",
+         "Shows the value that a change has replaced, in a line `was` before it."},
         {"limit", "COUNT", "0", "Ends after at least this many changes; 0: never."},
         {"keys-only", "", "", "Leaves the values out."},
         {"by-key", "", "",
          "Orders only the changes of each key, so that a slow range does not delay the others."}}},
+      {"subscriber create",
+       "NAME [START] [END]",
+       "Creates a subscriber whose position the cluster stores, for `subscribe --name`. It shows "
+       "the version after which it begins. The collection needs --history.",
+       {kCollection,
+        kHex,
+        kPrefix,
+        {"after", "POSITION", "", "Begins after the position of a mark, instead of now."}}},
+      {"subscriber ls",
+       "",
+       "Lists the named subscribers of a collection, and how far each lags behind.",
+       {kCollection, kHex}},
+      {"subscriber remove",
+       "NAME",
+       "Removes a named subscriber with its position. Exit code 1 if there was none.",
+       {kCollection,
+        {"user", "USER", "", "Removes the subscriber of this user instead of yours."}}},
   };
 }
 

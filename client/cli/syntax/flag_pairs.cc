@@ -21,6 +21,7 @@ constexpr FlagPair kNeededFlags[] = {
     {"kv del", "yes", "prefix"},
     {"object rm", "all", "recursive"},
     {"object rm", "yes", "recursive"},
+    {"subscribe", "at-most-once", "name"},
 };
 
 constexpr FlagPair kExcludedFlags[] = {
@@ -30,6 +31,9 @@ constexpr FlagPair kExcludedFlags[] = {
     {"kv import", "keep-expiry", "without-expiry"},
     {"kv import", "skip-leased", "with-leased-keys"},
     {"restore", "revision-min", "only-rights"},
+    {"subscribe", "after", "after-version"},
+    {"subscribe", "after", "name"},
+    {"subscribe", "after-version", "name"},
 };
 
 }  // namespace

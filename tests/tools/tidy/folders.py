@@ -44,7 +44,7 @@ ORDER = {
 # The public headers of the C++ library that its inner folders need.
 _HEADERS_ABOVE = {
     "client/internal": "call_options cancellation client_options endpoint_text limits reader "
-                       "status client_logger",
+                       "status subscription client_logger",
     "client/internal/streams": "cancellation client client_options status",
 }
 

@@ -240,7 +240,7 @@ class RecordPrinter {
         if (verbatim_) {
           text += batch.records(i).value();
         } else {
-          text += Line(partition, offset, batch, batch.records(i));
+          text += Line(partition, response, offset, batch, batch.records(i));
         }
         text += '\n';
       }
@@ -254,8 +254,8 @@ class RecordPrinter {
   }
 
  private:
-  std::string Line(uint32_t partition, uint64_t offset, const log::v1::Batch& batch,
-                   const log::v1::Record& record) const {
+  std::string Line(uint32_t partition, const ReadResponse& response, uint64_t offset,
+                   const log::v1::Batch& batch, const log::v1::Record& record) const {
     if (!context_.json) {
       if (!details_) return Show(record.value(), context_.hex());
       const absl::Time time = absl::FromUnixMillis(static_cast<int64_t>(batch.time_ms()));
@@ -268,6 +268,8 @@ class RecordPrinter {
                  {"offset", offset},
                  {"time_ms", batch.time_ms()},
                  {"version", absl::StrCat(batch.version())}};
+    // The deliveries of a group have no history, and the group keeps its own positions.
+    if (!response.history().empty()) json["position"] = PositionBehind(response, offset);
     SetBytes(&json, "key", record.key());
     SetBytes(&json, "value", record.value());
     for (const log::v1::Header& header : record.headers()) {
@@ -289,8 +291,8 @@ class RecordPrinter {
 
 ReadRequest ReadRequestOf(const CommandLine& line, LogFlags* flags) {
   auto request = flags->NewRequest<ReadRequest>();
-  flags->Require(flags->Count({"from", "from-time", "from-end", "group"}) <= 1,
-                 "give only one of --from, --from-time, --from-end and --group");
+  flags->Require(flags->Count({"after", "from", "from-time", "from-end", "group"}) <= 1,
+                 "give only one of --after, --from, --from-time, --from-end and --group");
   flags->Require(
       !line.Has("group") || flags->Count({"partition", "stale", "at", "at-least"}) == 0,
       "a member of a group chooses its partitions and reads their newest state: leave out "
@@ -299,6 +301,12 @@ ReadRequest ReadRequestOf(const CommandLine& line, LogFlags* flags) {
                  "flag --at-most-once is for a member of a group: add --group, or leave it out");
   request.set_partition(flags->Partition());
   request.set_all_partitions(flags->Count({"partition", "from"}) == 0);
+  for (const std::string& position : line.Texts("after")) {
+    flags->Require(IsUtf8(position) && absl::StrContains(position, '-'),
+                   "flag --after takes the `position` of a record, which --output json shows; for "
+                   "an offset, use --from");
+    request.add_positions(position);
+  }
   if (line.Has("from")) request.set_from_offset(flags->Number("from"));
   if (line.Has("from-time")) request.set_from_time_ms(MsOfVersion(flags->Version("from-time")));
   if (line.Has("from-end")) request.set_from_end(true);

@@ -227,41 +227,21 @@ absl::StatusOr<RowInputOptions> RowInputOptionsOf(const Context& context) {
   return options;
 }
 
-absl::StatusOr<uint64_t> CountDoomedKeys(const Context& context,
-                                         const kv::v1::ScanRequest& request) {
-  Progress progress(context, "keys counted");
-  uint64_t count = 0;
-  const absl::Status status = Client(context.options).Scan(request, [&](const kv::v1::KeyValue&) {
-    progress.Show(++count);
-    return true;
-  });
-  if (!status.ok()) return status;
-  return count;
-}
-
 // `total` is 0 if the keys were not counted.
 int RemoveAll(const Context& context, const kv::v1::ScanRequest& request, uint64_t total) {
-  Client client(context.options);
-  BulkWriter writer(&client, BulkOptionsOf(context));
+  ClientOptions options = context.options;
+  if (!context.line.Has("timeout")) options.deadline = std::chrono::minutes(1);
+  txn::v1::Interval interval;
+  interval.set_collection(request.collection());
+  interval.set_start(request.start());
+  interval.set_end(request.end());
   Progress progress(context, "keys removed");
   progress.Show(0, total);
-  absl::Status removing;
-  absl::Status status = client.Scan(request, [&](const kv::v1::KeyValue& row) {
-    kv::v1::BatchOperation operation;
-    operation.mutable_delete_()->set_key(row.key());
-    removing = writer.Add(std::move(operation), 0);
-    progress.Show(writer.removed(), total);
-    return removing.ok();
-  });
-  if (status.ok()) status = removing;
-  const absl::Status finished = writer.Finish();
-  if (status.ok()) status = finished;
-  const std::vector<BulkWriter::Refusal> refusals = writer.TakeRefusals();
-  if (status.ok() && !refusals.empty()) status = refusals.front().status;
+  uint64_t removed = 0;
+  const auto show = [&](uint64_t so_far) { progress.Show(removed = so_far, total); };
+  const absl::Status status = Client(options).DeleteInterval(interval, show).status();
   progress.End();
-  Json json;
-  json["keys_removed"] = writer.removed();
-  context.Write(json, absl::StrCat(writer.removed(), " keys removed\n"));
+  context.Write({{"keys_removed", removed}}, absl::StrCat(removed, " keys removed\n"));
   if (status.ok()) return kDone;
   const int code = context.Fail(status, false);
   context.Note("some keys may be left: " + AdviceAfter(status));
@@ -451,17 +431,17 @@ int KvDelPrefix(const Context& context) {
   }
   absl::StatusOr<kv::v1::ScanRequest> request = ScanRangeOf(context);
   if (!request.ok()) return context.FailUsage(request.status());
-  request->set_keys_only(true);
-  // A snapshot would keep every deleted value, even on a full disk.
+  // The snapshot of a count would keep every deleted value, even on a full disk.
   request->set_each_page(true);
   absl::StatusOr<uint64_t> count = 0;
+  uint64_t version = 0;
   if (context.line.Has("dry-run")) {
-    count = CountDoomedKeys(context, *request);
+    count = CountKeysOf(context, *request, &version);
     if (!count.ok()) return context.Fail(count.status(), false);
     return context.Print({{{"keys", *count}}, absl::StrCat(*count, " keys would be removed\n")});
   }
   const std::optional<int> refused = Confirm(context, [&] {
-    count = CountDoomedKeys(context, *request);
+    count = CountKeysOf(context, *request, &version);
     return Loss{absl::StrCat("remove ", CountedIfKnown(count, "key"), " of collection ",
                              request->collection(), " for good"),
                 count.status()};

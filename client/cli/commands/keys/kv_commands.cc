@@ -343,19 +343,11 @@ int KvScan(const Context& context) {
 int KvCount(const Context& context) {
   absl::StatusOr<kv::v1::ScanRequest> request = ScanRangeOf(context);
   if (!request.ok()) return context.FailUsage(request.status());
-  request->set_keys_only(true);
-  Progress progress(context, "keys counted");
-  uint64_t count = 0;
-  const auto add = [&](const kv::v1::KeyValue&) {
-    progress.Show(++count);
-    return true;
-  };
   uint64_t version = 0;
-  const absl::Status status = Client(context.options).Scan(*std::move(request), add, &version);
-  progress.End();
-  if (!status.ok()) return FailScan(context, status);
-  context.Write({{"count", count}, {"read_version", absl::StrCat(version)}},
-                absl::StrCat(count, "\n"));
+  const absl::StatusOr<uint64_t> count = CountKeysOf(context, *std::move(request), &version);
+  if (!count.ok()) return FailScan(context, count.status());
+  context.Write({{"count", *count}, {"read_version", absl::StrCat(version)}},
+                absl::StrCat(*count, "\n"));
   return kDone;
 }
 
