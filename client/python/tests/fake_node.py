@@ -57,12 +57,21 @@ def _scan(request: Any, context: Any) -> Iterator[dict[str, Any]]:
 
 
 def _subscribe(request: Any, context: Any) -> Iterator[dict[str, Any]]:
-    mark = request.after or 1
-    yield {"complete_to": mark}
+    mark = int(request.position or request.after or 1)
+    yield {"complete_to": mark, "position": str(mark)}
     while request.start == b"flood":
-        mark = _counters[b"flooded"] = mark + 1
-        yield {"complete_to": mark, "changes": [{"version": mark, "value": bytes(_MIB)}]}
+        mark += 1
+        _counters[b"flooded" + request.name.encode()] = mark
+        changes = [{"version": mark, "value": bytes(_MIB)}]
+        yield {"complete_to": mark, "position": str(mark), "changes": changes}
     _hang(context)
+
+
+def _acknowledge(request: Any, context: Any) -> Iterator[dict[str, Any]]:
+    if request.name == "denied":
+        context.abort(grpc.StatusCode.PERMISSION_DENIED, "the name is denied")
+    _counters[request.name.encode()] = int(request.position)
+    yield {}
 
 
 def _download(request: Any, context: Any) -> Iterator[dict[str, Any]]:
@@ -143,6 +152,7 @@ _ANSWERS: dict[protocol.Method, Any] = {
     protocol.SCAN: _scan,
     protocol.LOOKUP_RANGE: _look_up,
     protocol.SUBSCRIBE: _subscribe,
+    protocol.ACKNOWLEDGE: _acknowledge,
     protocol.LEASE_GRANT: _always(lease_id=7),
     protocol.LEASE_KEEP_ALIVE: _always(ttl_ms=60000),
     protocol.LEASE_REVOKE: _always(),

@@ -116,7 +116,7 @@ def test_dropping_a_cursor_ends_its_call(client, counter):
 
 def test_a_cursor_goes_on_after_a_cancelled_wait(endpoint):
     async def main():
-        async with rasputin.aio.Client(endpoint) as client, client.subscribe(after=5) as batches:
+        async with rasputin.aio.Client(endpoint) as client, client.subscribe(after="5") as batches:
             await anext(batches)
             with pytest.raises(TimeoutError):
                 await asyncio.wait_for(anext(batches), 0.05)

@@ -281,7 +281,7 @@ def test_a_subscription_of_asyncio_begins_at_once_or_fails(endpoint):
         async with rasputin.aio.Client(endpoint) as client:
             assert await anext(client.subscribe())
             awaited = await asyncio.wait_for(client.subscribe(), 20)
-            forgotten, resumed = client.subscribe(), client.subscribe(after=5)
+            forgotten, resumed = client.subscribe(), client.subscribe(after_version=5)
             await client.set("key", "")
             assert await anext(awaited) and await anext(resumed)
             with pytest.raises(rasputin.FailedPreconditionError, match="await"):

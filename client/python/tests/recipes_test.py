@@ -18,7 +18,7 @@ def await_hanging(client, count):
 
 def batch(version, *changes):
     whole = [rasputin.Change(*one[:2], version, not one[1], one[2], None, b"") for one in changes]
-    return rasputin.ChangeBatch(tuple(whole), version)
+    return rasputin.ChangeBatch(tuple(whole), version, "position")
 
 
 def test_a_cache_hides_a_value_by_the_clock_and_frees_it_by_the_mark():

@@ -145,15 +145,28 @@ class Commands:
     async def scan(self, **options):
         await self._open(self._client.scan(**options))
 
-    async def subscribe(self, **options):
-        await self._open(await self._client.subscribe(**options))
+    async def subscribe(self, subscriber=None, **options):
+        batches = await self._client.subscribe(name=subscriber, **options)
+        await self._open(batches, wire.with_position)
+
+    async def acknowledge(self, **options):
+        await self._cursor.acknowledge(**options)
+
+    async def create_subscriber(self, subscriber, **options):
+        return wire.subscriber(await self._client.create_subscriber(subscriber, **options))
+
+    async def list_subscribers(self, **options):
+        return list(map(wire.subscriber, await self._client.list_subscribers(**options)))
+
+    async def remove_subscriber(self, subscriber, **options):
+        return {"found": await self._client.remove_subscriber(subscriber, **options)}
 
     async def watch(self, **options):
         await self._open(self._client.watch(**options))
 
-    async def wait_for_change(self, key=None, prefix=None, **options):
+    async def wait_for_change(self, key=None, prefix=None, after=None, **options):
         return await self._client.wait_for_change(
-            key or rasputin.Interval(prefix=prefix), **options
+            key or rasputin.Interval(prefix=prefix), after=after and int(after), **options
         )
 
     async def snapshot(self, prefix=None, collection="", **options):
@@ -195,6 +208,8 @@ class Commands:
     async def _step(self, transaction, reads, op, amount=0, **fields):
         if op == "get":
             reads.append(await transaction.get(**fields))
+        elif op == "get_many":
+            reads += await transaction.get_many(**fields)
         elif op == "get_at_once":
             reads += await self._runner.at_once(transaction.get, fields["keys"])
         elif op == "sleep":
@@ -336,7 +351,7 @@ class Commands:
         return await self._client.logs(collection).append(records=wire.records(records), **fields)
 
     async def log_read(self, collection, **fields):
-        await self._open(await self._client.logs(collection).read(**fields))
+        await self._open(await self._client.logs(collection).read(**fields), wire.with_position)
 
     async def log_trim(self, collection, **fields):
         return {"oldest_offset": await self._client.logs(collection).trim(**fields)}

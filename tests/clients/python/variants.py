@@ -6,6 +6,7 @@ with a scenario that must catch it.
 
 import contextlib
 import dataclasses
+import threading
 from collections.abc import Callable
 from typing import NamedTuple
 
@@ -29,12 +30,13 @@ from rasputin.blocking import (
     _commits,
     _download,
     _feed,
+    _key_calls,
     _run_reads,
     _runs,
     cursor,
     lease,
     scan,
-    transaction,
+    subscription,
 )
 
 
@@ -164,7 +166,7 @@ def forgets_an_unknown_outcome():
 def subscription_resumes_from_now():
     @replace(_feed.Feed, "_judge")
     def _(right, feed, *args):
-        feed.request.after = 0
+        feed.request.position = ""
         right(feed, *args)
 
 
@@ -175,6 +177,65 @@ def subscription_delivers_partial_responses():
         response, is_first = right(feed)
         response.partial = False
         return response, is_first
+
+
+@caught_by("a_foreign_or_malformed_position_is_refused")
+def takes_an_empty_position_for_now():
+    replace(_arguments, "position")(lambda right, given: given and right(given))
+
+
+@caught_by("a_batch_comes_again_unless_the_program_has_got_past_it")
+def closing_acknowledges_the_batch_in_hand():
+    @replace(subscription.Subscription, "close")
+    def _(right, batches):
+        if batches._progress and not batches._scope.ended:
+            batches.acknowledge()
+        right(batches)
+
+
+@caught_by("a_broken_subscription_keeps_its_name")
+def subscription_resumes_without_its_name():
+    @replace(_feed.Feed, "_judge")
+    def _(right, feed, *args):
+        feed.request.name = ""
+        right(feed, *args)
+
+
+@caught_by("a_refused_acknowledgement_ends_the_subscription")
+def hides_a_refused_acknowledgement():
+    @replace(subscription._Progress, "offer_mark")
+    def _(right, progress, scope):
+        with contextlib.suppress(rasputin.RasputinError):
+            right(progress, scope)
+
+
+@caught_by("a_broken_count_goes_on_at_its_resume_key")
+def broken_count_begins_again():
+    replace(scan.Pages, "_go_to")(lambda *_: None)
+
+
+@caught_by("a_failed_deletion_says_whether_keys_may_be_gone")
+def first_step_of_a_deletion_has_an_unknown_outcome():
+    @replace(_key_calls.KeyCalls, "_delete_step")
+    def _(right, client, request, timeout):
+        return client._caller.write(_protocol.DELETE_INTERVAL, request, timeout)
+
+
+@caught_by("gets_that_wait_share_the_next_call")
+def each_waiting_get_makes_its_own_call():
+    one_at_a_time = threading.Lock()
+
+    @replace(_run_reads.CheckedReads, "get")
+    def _(right, reads, *args):
+        with one_at_a_time:
+            return right(reads, *args)
+
+
+@caught_by("a_reverse_scan_of_a_run_protects_the_keys_from_its_last_row_upwards")
+def limited_reverse_scan_protects_nothing_above_its_last_row():
+    @replace(_run_reads.CheckedReads, "protect")
+    def _(right, reads, name, start, end, seen):
+        right(reads, name, start, _arguments.key_after(start), seen[:1])
 
 
 @caught_by("a_broken_pipeline_takes_effect_once")
@@ -242,7 +303,7 @@ def run_goes_on_after_a_swallowed_conflict():
 
 @caught_by("concurrent_reads_of_a_run_show_one_state")
 def reads_of_a_run_overlap():
-    transaction.runtime.Mutex = contextlib.nullcontext
+    _run_reads.runtime.Mutex = contextlib.nullcontext
 
 
 @caught_by("a_summary_stands_for_earlier_reads_until_it_fails")

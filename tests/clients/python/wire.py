@@ -24,7 +24,7 @@ _BYTES = {
     "data",
     "headers",
 }
-_LONG = {"version", "expected_version", "at", "after", "at_least_version", "lease", "claim"}
+_LONG = {"version", "expected_version", "at", "after_version", "at_least_version", "lease", "claim"}
 _TIMES = {"time_ms": "time", "from_time_ms": "from_time", "from_ms": "start", "to_ms": "end"}
 _MAPS = {"labels", "metadata", "required_labels", "leader_labels"}
 _OPERATIONS = {
@@ -35,7 +35,7 @@ _OPERATIONS = {
     "atomic_add": rasputin.Add,
 }
 _RENAMED = {"value_or_none": "value", "indexes": "cells"}
-_LEFT_OUT = {"position", "user"}
+_LEFT_OUT = {"position", "user", "_history"}
 
 
 def arguments(command):
@@ -102,6 +102,15 @@ def collection(info):
     for name in ("history_retention", "retention", "keep"):
         given[name + "_ms"] = given.pop(name) // _MILLISECOND
     return {"collection": info.name, "type": info.type, "options": given}
+
+
+def with_position(item):
+    return result(item) | {"position": item.position}
+
+
+def subscriber(info):
+    fields = result(info)
+    return {"subscriber": fields.pop("name"), "user": info.user, **fields}
 
 
 def result(value):

@@ -23,6 +23,7 @@ from rasputin.blocking import (
     Producer,
     Recorder,
     Scan,
+    Subscription,
     TimeSeries,
     Transaction,
 )
@@ -113,6 +114,7 @@ from rasputin.results import (
     ListedLease,
     OperationResult,
     SetResult,
+    SubscriberInfo,
     WaitResult,
 )
 
@@ -214,6 +216,8 @@ __all__ = [
     "SplitThresholds",
     "StoredObject",
     "StreamInfo",
+    "SubscriberInfo",
+    "Subscription",
     "Time",
     "TimeSeries",
     "Transaction",

@@ -5,7 +5,7 @@ import math
 import operator
 import types
 from collections.abc import Iterable, Mapping
-from typing import Protocol, TypeVar
+from typing import Annotated, Protocol, TypeVar
 
 from rasputin import _spent
 from rasputin.errors import InvalidArgumentError
@@ -36,6 +36,8 @@ Time = float | datetime.datetime
 """Seconds since 1970, or a datetime. One without a time zone is local time."""
 LeaseOrId = int | _HasId
 """A lease, or its id."""
+Position = Annotated[str, "position"]
+"""The `position` of a batch of changes or of a record."""
 
 
 def as_bytes(data: Data) -> bytes:
@@ -71,6 +73,25 @@ def idempotency_key(given: str | None) -> str:
         raise TypeError(f"idempotency_key must be a str, not {type(given).__name__}")
     if not given:
         raise InvalidArgumentError("idempotency_key is empty; give it a name, or pass None")
+    return given
+
+
+def position(given: object) -> str:
+    """Returns the option `after`. The API would take an empty text for another start [L-44]."""
+    if not isinstance(given, str):
+        raise TypeError(
+            f"after must be a str, not {type(given).__name__}: save the `position` of each batch "
+            "or record, which also names its cluster; to continue a snapshot, use after_version"
+        )
+    if not given:
+        raise InvalidArgumentError("after is empty; pass a saved `position`, or None")
+    return given
+
+
+def subscriber_name(given: str) -> str:
+    """Returns a name. The API would take an empty one for a subscription without a name."""
+    if not given:
+        raise InvalidArgumentError("the name of the subscriber is empty; give it one")
     return given
 
 

@@ -51,6 +51,8 @@ class Attempts:
     target: Message = None
     # The first attempt ends early if its node falls silent [L-35].
     watched = False
+    # The call ends after its first attempt [L-45].
+    single = False
     _waits = 0
     _overloads = 0
     _refusals = 0
@@ -88,7 +90,7 @@ class Attempts:
 
         `renewed` says that the attempt was refused for credentials that have since been replaced.
         """
-        if not renewed and not self._allows(failure, address):
+        if self.single or not (renewed or self._allows(failure, address)):
             return None
         wait = next_wait(self._waits, failure.retry_after, self.deadline - time.monotonic())
         self._waits += 1

@@ -119,11 +119,17 @@ def operation_fields(operation: Operation) -> Fields:
         raise InvalidArgumentError("a batch takes no Add; pass it to `commit`")
     if not isinstance(operation, Set | CompareAndSet):
         raise TypeError(f"expected an operation, not {type(operation).__name__}")
-    write = operation.key, operation.value, operation.expires_after
+    fields = set_fields(
+        operation.key,
+        operation.value,
+        operation.expires_after,
+        operation.lease,
+        operation.keep_expiry,
+    )
     if isinstance(operation, Set):
-        return {"set": set_fields(*write, operation.lease, operation.keep_expiry)}
+        return {"set": fields}
     expected = operation.expected_value, operation.expected_version, operation.expected_absent
-    return {"cas": cas_fields(set_fields(*write, None), *expected)}
+    return {"cas": cas_fields(fields, *expected)}
 
 
 def batch_request(operations: Sequence[Operation], collection: str) -> Message:
@@ -134,6 +140,11 @@ def batch_request(operations: Sequence[Operation], collection: str) -> Message:
             f"but the limit is {arguments.BATCH_OPERATIONS_MAX}"
         )
     fields = [operation_fields(operation) for operation in operations]
+    if any(getattr(operation, "lease", None) is not None for operation in operations):
+        raise InvalidArgumentError(
+            "a batch takes no lease, because that needs a commit for each key; use `commit`, a "
+            "pipeline or a single call"
+        )
     names = {operation.collection or collection or "default" for operation in operations}
     if len(names) > 1:
         raise InvalidArgumentError("the operations of a batch must be in one collection")

@@ -40,7 +40,7 @@ def append_fields(appends: Iterable[Append]) -> list[Fields]:
     return result
 
 
-def records(batch: Message, partition: int) -> list[Record]:
+def records(batch: Message, partition: int, history: str = "") -> list[Record]:
     """Reads a Batch."""
     time = arguments.datetime_of(batch.time_ms)
     return [
@@ -52,6 +52,7 @@ def records(batch: Message, partition: int) -> list[Record]:
             time,
             batch.version,
             partition,
+            history,
         )
         for offset, record in enumerate(batch.records, batch.first_offset)
     ]

@@ -32,6 +32,8 @@ def _kinds(annotation: Any) -> Kinds:
     origin, parts = typing.get_origin(annotation), typing.get_args(annotation)
     if origin in (typing.Union, types.UnionType):
         return tuple(kind for part in parts for kind in _kinds(part))
+    if origin is typing.Annotated:
+        return (object,)  # `_arguments` checks it, and gives better advice.
     if origin is typing.Literal:
         return (type(parts[0]),)
     kind = origin or (type(None) if annotation is None else annotation)

@@ -57,6 +57,8 @@ class Reason(enum.IntEnum):
 class RasputinError(Exception):
     """A call has failed. Unless this is an `OutcomeUnknownError`, the call has changed nothing.
 
+    Only `delete_interval` can fail halfway, and its message then says so.
+
     Attributes:
         code: The gRPC status code.
         reason: The cluster's reason. It is None if the error has none that this library knows.
@@ -108,13 +110,13 @@ class DeadlineExceededError(RasputinError):
 
 
 class NotFoundError(RasputinError):
-    """The collection does not exist, or the lease has ended."""
+    """The collection or the subscriber does not exist, or the lease has ended."""
 
     code, reason = Code.NOT_FOUND, Reason.NOT_FOUND
 
 
 class AlreadyExistsError(RasputinError):
-    """A collection of another type has the name, or the idempotency key was used before."""
+    """A subscriber or a collection of another type has the name, or an idempotency key is used."""
 
     code, reason = Code.ALREADY_EXISTS, Reason.ALREADY_EXISTS
 

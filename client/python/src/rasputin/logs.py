@@ -3,10 +3,11 @@
 import datetime
 import zlib
 from collections.abc import Sequence
-from dataclasses import KW_ONLY, dataclass
+from dataclasses import KW_ONLY, dataclass, field
 
 from rasputin._arguments import Data, as_bytes
 from rasputin._signatures import checked_with_init
+from rasputin.errors import FailedPreconditionError
 from rasputin.operations import SetPosition
 from rasputin.results import Conditional
 
@@ -53,6 +54,19 @@ class Record:
     time: datetime.datetime
     version: int
     partition: int = 0
+    _history: str = field(default="", repr=False, compare=False)
+
+    @property
+    def position(self) -> str:
+        """Save this text for each partition, and pass it as `after` to read on behind the record.
+
+        Unlike an offset, it also names the cluster, the stream and its history.
+        """
+        if not self._history:
+            raise FailedPreconditionError(
+                "only a record of `read` has a position; a member commits that of its delivery"
+            )
+        return f"{self.partition}-{self.offset + 1}-{self._history}"
 
 
 @dataclass(frozen=True, slots=True)

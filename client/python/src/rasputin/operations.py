@@ -1,12 +1,46 @@
 """The steps and conditions from which batches, commits and snapshots are made."""
 
+import functools
 from dataclasses import KW_ONLY, dataclass
+from typing import TypeVar
 
 from rasputin._arguments import Data, Duration, LeaseOrId
 from rasputin._signatures import checked_with_init
+from rasputin.errors import InvalidArgumentError
+
+T = TypeVar("T")
+
+# A single call takes these options, and an operation does not. Each has the calls that do [L-41].
+_OPTIONS_OF_CALLS = {
+    "at": "`batch`",
+    "at_least_version": "`get`",
+    "idempotency_key": "`commit`",
+    "quorum": "`batch`",
+    "read_index": "`batch`",
+    "staleness": "`get`",
+    "timeout": "`batch` or `commit`",
+}
 
 
-@checked_with_init
+def _operation(cls: type[T]) -> type[T]:
+    """Checks the arguments of an operation, and says where an option of its single call belongs."""
+    init = checked_with_init(cls).__init__
+
+    @functools.wraps(init)
+    def refusing(self: T, *arguments: object, **options: object) -> None:
+        for name in options:
+            if name in _OPTIONS_OF_CALLS:
+                raise InvalidArgumentError(
+                    f"{name} applies to a whole call, and not to one of its operations; pass it to "
+                    f"{_OPTIONS_OF_CALLS[name]}, or use a pipeline"
+                )
+        init(self, *arguments, **options)
+
+    cls.__init__ = refusing  # type: ignore[method-assign, assignment]
+    return cls
+
+
+@_operation
 @dataclass(frozen=True, slots=True)
 class Get:
     """Reads a key. Its result is an `Entry`, or None."""
@@ -16,10 +50,10 @@ class Get:
     collection: str = ""
 
 
-@checked_with_init
+@_operation
 @dataclass(frozen=True, slots=True)
 class Set:
-    """Writes a key. Its result is a `SetResult`. Only a commit takes `lease` and `keep_expiry`."""
+    """Writes a key. Its result is a `SetResult`. A batch refuses `lease`."""
 
     key: Data
     value: Data
@@ -30,10 +64,13 @@ class Set:
     keep_expiry: bool = False
 
 
-@checked_with_init
+@_operation
 @dataclass(frozen=True, slots=True)
 class CompareAndSet:
-    """Writes a key on exactly one condition, in a batch. Its result is a `CompareAndSetResult`."""
+    """Writes a key on exactly one condition. Its result is a `CompareAndSetResult`.
+
+    It belongs into a batch, which refuses `lease`.
+    """
 
     key: Data
     value: Data
@@ -43,9 +80,11 @@ class CompareAndSet:
     expected_absent: bool = False
     collection: str = ""
     expires_after: Duration | None = None
+    lease: LeaseOrId | None = None
+    keep_expiry: bool = False
 
 
-@checked_with_init
+@_operation
 @dataclass(frozen=True, slots=True)
 class Delete:
     """Removes a key. Its result is a `DeleteResult`."""
@@ -55,7 +94,7 @@ class Delete:
     collection: str = ""
 
 
-@checked_with_init
+@_operation
 @dataclass(frozen=True, slots=True)
 class Add:
     """Adds to the number in a key, in a commit. Its result is an `AddResult`. See `Client.add`."""

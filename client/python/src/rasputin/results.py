@@ -177,11 +177,16 @@ class Change:
     Attributes:
         key: The key.
         value: The new value, or None after a deletion and with `keys_only`.
-        version: The version of the change. The changes of a transaction share it.
+        version: The version of the change. The changes of a transaction share it, and others may.
         deleted: The key was deleted.
-        expires: The key is absent from this version on, without a further change.
+        expires: The key is absent from this version on. Its deletion is delivered a little later.
         lease: The id of the key's lease, or None.
         position: Which part of a stream, object or metric has changed. It is empty for keys.
+        expired: The key was deleted because it had expired.
+        transaction: The changes of one transaction have the same number, and all others another.
+            It is None for a change that belongs to no transaction.
+        previous: What the key held before, if the subscription has `previous`. It is None for a
+            new key.
     """
 
     key: bytes
@@ -191,6 +196,9 @@ class Change:
     expires: int | None
     lease: int | None
     position: bytes
+    expired: bool = False
+    transaction: int | None = None
+    previous: Entry | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -199,12 +207,35 @@ class ChangeBatch:
 
     Attributes:
         changes: The changes.
-        complete_to: Every change up to this version has been delivered. Pass it as `after` to go
-            on in a new subscription.
+        complete_to: Every change up to this version has been delivered.
+        position: Save this text, and pass it as `after` to go on in a new subscription. It stands
+            for `complete_to`, and also names the cluster, the collection and its history.
     """
 
     changes: tuple[Change, ...]
     complete_to: int
+    position: str
+
+
+@dataclass(frozen=True, slots=True)
+class SubscriberInfo:
+    """A subscriber whose position the cluster stores.
+
+    Attributes:
+        name: Its name.
+        user: The user who has made it. It is empty in a cluster without users.
+        start: Its first key. Both bounds are empty for a subscriber of another user.
+        end: Its keys lie before this one. It is empty at the end of the collection.
+        complete_to: It has acknowledged every change up to this version.
+        lag: The age of that version.
+    """
+
+    name: str
+    user: str
+    start: bytes
+    end: bytes
+    complete_to: int
+    lag: datetime.timedelta
 
 
 @dataclass(frozen=True, slots=True)

@@ -12,6 +12,7 @@ from rasputin.aio.pipeline import Pipeline
 from rasputin.aio.producer import Producer
 from rasputin.aio.recorder import Recorder
 from rasputin.aio.scan import Scan
+from rasputin.aio.subscription import Subscription
 from rasputin.aio.timeseries import TimeSeries
 from rasputin.aio.transaction import Transaction
 
@@ -30,6 +31,7 @@ __all__ = [
     "Producer",
     "Recorder",
     "Scan",
+    "Subscription",
     "TimeSeries",
     "Transaction",
 ]

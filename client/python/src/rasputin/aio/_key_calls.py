@@ -182,22 +182,21 @@ class KeyCalls:
         at: int | None = None,
         timeout: Duration | None = None,
     ) -> int:
-        """Counts the keys that `scan` would return. It reads them all, without their values."""
-        count = 0
-        async with self.scan(
+        """Counts the keys that `scan` would return. The cluster counts, and sends no keys."""
+        scan = self.scan(
             prefix=prefix,
             start=start,
             end=end,
-            keys_only=True,
             snapshot=snapshot,
             each_page=each_page,
             collection=collection,
             at=at,
             timeout=timeout,
-        ) as entries:
-            async for _ in entries:
-                count += 1
-        return count
+        )
+        scan._pages.request.count_only = True
+        async with scan:
+            await anext(scan, None)  # A count has no entries, so this reads to its end.
+        return scan._pages.count
 
     async def delete_interval(
         self,
@@ -210,25 +209,26 @@ class KeyCalls:
     ) -> int:
         r"""Removes the keys that `scan` would return, and counts them.
 
-        It works in pages, which each have the timeout. After any error some keys may be gone, and
-        the call is safe to repeat. An empty prefix is refused; `start=b"\0"` means all keys.
+        It is not atomic: the cluster works in steps, which each have the timeout, and readers see
+        the progress. Keys that are written meanwhile stay. After an error some keys may be gone,
+        and the call can be repeated. An empty prefix is refused; `start=b"\0"` means all keys.
         """
         first, last = arguments.interval(prefix, start, end)
         if not (first or last):
             raise InvalidArgumentError(r'give a prefix, start or end; start=b"\0" deletes all keys')
-        request = protocol.SCAN.request(
-            collection=collection, start=first, end=last, keys_only=True, each_page=True
-        )
-        pages, count = Pages(self._caller, request, self._caller.seconds(timeout)), 0
-        try:
-            while (page := await pages.next()) is not None:
-                deletes = [Delete(entry.key) for entry in page]
-                for result in await self.batch(deletes, collection=collection, timeout=timeout):
-                    if isinstance(result, RasputinError):
-                        raise result
-                    count += bool(result)
-        finally:
-            await pages.scope.close()
+        if b"" < last <= first:
+            return 0
+        request = protocol.DELETE_INTERVAL.request(collection=collection, start=first, end=last)
+        response, count = await self._delete_step(request, timeout), 0
+        while response.continuation:
+            request.continuation = response.continuation
+            try:
+                response = await self._delete_step(request, timeout)
+            except RasputinError as error:
+                error.message = f"some keys may be gone, and others not: {error.message}"
+                error.args = (error.message,)
+                raise
+            count += response.deleted
         return count
 
     @draining
@@ -237,6 +237,7 @@ class KeyCalls:
         operations: Iterable[Get | Set | CompareAndSet | Delete],
         *,
         collection: str = "",
+        at: int | None = None,
         read_index: bool = False,
         quorum: bool = False,
         timeout: Duration | None = None,
@@ -244,13 +245,13 @@ class KeyCalls:
         """Carries out up to 1,024 operations of one collection, in any order and not atomically.
 
         Returns the result or the error of each operation. It raises an error only if the batch got
-        no answer at all.
+        no answer at all. With `at`, it may have only gets, which read the state at that version.
         """
         operations = _spent.drain(operations)
         if not operations:
             return []
         request = messages.batch_request(operations, collection)
-        messages.set_read_options(request, None, None, read_index, None)
+        messages.set_read_options(request, at, None, read_index, None)
         if quorum:
             request.durability = protocol.DURABILITY_QUORUM
         outcomes = BatchOutcomes(request)
@@ -273,6 +274,17 @@ class KeyCalls:
         order. Otherwise each write of a busy key takes a round trip.
         """
         return Pipeline(Pump(self._caller, self._caller.delivery_seconds(timeout), unordered))
+
+    async def _delete_step(self, request: Message, timeout: Duration | None) -> Message:
+        """The first step removes nothing, so its outcome is never unknown [L-43]."""
+        ids, removes = self._caller.ids, bool(request.continuation)
+        ticket = ids.begin(request.request_id, 1)
+        try:
+            return await self._caller.call(
+                protocol.DELETE_INTERVAL, request, timeout, write=removes
+            )
+        finally:
+            ids.end(ticket)
 
     async def _send_batch(
         self, request: Message, outcomes: BatchOutcomes, timeout: Duration | None

@@ -30,7 +30,7 @@ class LogReader:
             self._feed.note_progress()
         if not self._ends:
             self._begin(response)
-        request.history = response.history or request.history
+        history = request.history = response.history or request.history
         if response.places:
             for place in response.places:
                 self._advance(place.partition, place.next_offset)
@@ -41,7 +41,7 @@ class LogReader:
         return [
             record
             for batch in response.batches
-            for record in _log_messages.records(batch, partition)
+            for record in _log_messages.records(batch, partition, history)
             if record.offset < until
         ]
 
@@ -49,6 +49,7 @@ class LogReader:
         request = self._feed.request
         # "From the end" must not begin again at another node, which would skip records.
         request.ClearField("start")
+        request.ClearField("positions")
         request.places.extend(response.places)
         self._places = {place.partition: place for place in request.places}
         for partition, place in (self._places or {request.partition: response}).items():

@@ -59,7 +59,7 @@ class Runs:
         try:
             return finished(await function(transaction), transaction)
         finally:
-            transaction._ended = True
+            reads.ended = True
 
     async def until_committed(self, function: Callable[[Transaction], Awaitable[T]]) -> T:
         """Runs the function again after each conflict."""
@@ -96,7 +96,7 @@ class Runs:
             await self._refuse_used_key()
             raise
         finally:
-            transaction._ended = True
+            reads.ended = True
         if commits.conflict is None and await self._commit(transaction, reads, commits):
             return [result]
         return []

@@ -14,7 +14,7 @@ from rasputin._protocol import Message
 from rasputin._signatures import checked
 from rasputin.aio import _runtime as runtime
 from rasputin.aio._caller import Caller
-from rasputin.aio._changes import Subscription
+from rasputin.aio._changes import Batches
 from rasputin.aio._feed import Feed
 from rasputin.aio._scope import Scope
 from rasputin.aio.scan import Pages, Scan
@@ -150,11 +150,11 @@ class Cache:
 
     async def _follow(self) -> None:
         feed = Feed(self._caller, protocol.SUBSCRIBE, self._request, self._caller.timeout)
-        subscription = Subscription(feed)
+        batches = Batches(feed)
         try:
             self._scope.at_end(feed.scope.end)
             while True:
-                self._apply(await subscription.next())
+                self._apply(await batches.next())
         finally:
             self._scope.forget(feed.scope.end)
             feed.scope.end()

@@ -20,6 +20,7 @@ from rasputin._failure import UPGRADE_ADVICE
 from rasputin._signatures import checked_with_init
 from rasputin.aio import _runtime as runtime
 from rasputin.aio._caller import Caller
+from rasputin.aio._change_calls import ChangeCalls
 from rasputin.aio._draining import draining
 from rasputin.aio._key_calls import KeyCalls
 from rasputin.aio._scope import Scope
@@ -37,7 +38,7 @@ from rasputin.results import LeasedKey, LeaseInfo, ListedLease
 
 
 @checked_with_init
-class Client(KeyCalls, TransactionCalls):
+class Client(KeyCalls, TransactionCalls, ChangeCalls):
     """A client of one cluster. Make one, and share it among the tasks of one event loop.
 
     It connects at its first call, and repeats calls so that a write takes effect once. Text is

@@ -6,7 +6,7 @@ from typing import Any
 from rasputin import _arguments as arguments
 from rasputin import _kv_messages as messages
 from rasputin import _protocol as protocol
-from rasputin._arguments import Data, Duration, LeaseOrId, Time
+from rasputin._arguments import Data, Duration, LeaseOrId, Position, Time
 from rasputin._log_messages import record_fields
 from rasputin._protocol import Message, Method
 from rasputin._signatures import checked
@@ -145,6 +145,7 @@ class Logs:
         stream: Data,
         *,
         partition: int | None = None,
+        after: Position | Iterable[Position] | None = None,
         from_offset: int | None = None,
         from_time: Time | None = None,
         from_end: bool = False,
@@ -159,21 +160,30 @@ class Logs:
     ) -> LiveCursor[Record]:
         """Returns the records of one partition or of all, by default from the oldest one.
 
-        The records of each partition come in order. At most one of the `from_` arguments says where
-        to begin, and `from_offset` needs a `partition` if there are several. The read ends at the
-        ends that it saw first, unless it is to `follow` new records. `limit` counts offsets. With
-        `skip_trimmed` it goes on at the oldest record instead of raising `OffsetOutOfRangeError`.
-        The other options are those of `Client.get`. The read fails when no node serves it for the
-        timeout. With `from_end` it has begun when this call returns; with asyncio, await the call.
+        The records of each partition come in order. `after` goes on behind the saved `position` of
+        a record. It takes one for each partition, and the others begin at their oldest record. A
+        position of another cluster, stream or history raises `HistoryGoneError`. Instead, one of
+        the `from_` arguments may say where to begin. `from_offset` needs a `partition` if there are
+        several.
+
+        The read ends at the ends that it saw first, unless it is to `follow` new records. `limit`
+        counts offsets. With `skip_trimmed` it goes on at the oldest record instead of raising
+        `OffsetOutOfRangeError`. The other options are those of `Client.get`. The read fails when no
+        node serves it for the timeout. With `from_end` it has begun when this call returns; with
+        asyncio, await the call.
         """
-        if (from_offset, from_time, from_end or None, from_group).count(None) < 3:
+        if (after, from_offset, from_time, from_end or None, from_group).count(None) < 4:
             raise InvalidArgumentError("give at most one of the arguments that say where to begin")
         request = self._request(
             protocol.LOG_READ, stream, partition, follow=follow, skip_trimmed=skip_trimmed
         )
         request.all_partitions = partition is None
         request.limit = arguments.number("limit", limit or 0)
-        if from_offset is not None:
+        if isinstance(after, Iterable) and not isinstance(after, str | bytes):
+            request.positions.extend(map(arguments.position, arguments.listed("after", after)))
+        elif after is not None:
+            request.positions.append(arguments.position(after))
+        elif from_offset is not None:
             request.from_offset = arguments.number("from_offset", from_offset)
         elif from_time is not None:
             request.from_time_ms = arguments.time_ms("from_time", from_time)

@@ -79,11 +79,15 @@ class Pipeline:
         collection: str = "",
         expires_after: Duration | None = None,
         lease: LeaseOrId | None = None,
+        keep_expiry: bool = False,
         quorum: bool = False,
+        idempotency_key: str | None = None,
         timeout: Duration | None = None,
     ) -> Future[SetResult]:
         """Starts to write a key."""
-        fields = messages.set_fields(key, value, expires_after, lease)
+        fields = messages.set_fields(key, value, expires_after, lease, keep_expiry)
+        if idempotency_key is not None:
+            fields["idempotency_key"] = arguments.idempotency_key(idempotency_key)
         request = messages.set_request(fields, collection, quorum)
         future = self._pump.offer("set", collection, fields["key"], request, timeout)
         return future or await self._pump.submit("set", collection, fields["key"], request, timeout)
@@ -99,20 +103,29 @@ class Pipeline:
         collection: str = "",
         expires_after: Duration | None = None,
         lease: LeaseOrId | None = None,
+        keep_expiry: bool = False,
+        idempotency_key: str | None = None,
         timeout: Duration | None = None,
     ) -> Future[CompareAndSetResult]:
         """Starts to write a key on a condition."""
-        fields = messages.set_fields(key, value, expires_after, lease)
+        fields = messages.set_fields(key, value, expires_after, lease, keep_expiry)
         messages.cas_fields(fields, expected_value, expected_version, expected_absent)
         request = protocol.CAS.request(collection=collection, **fields)
+        request.idempotency_key = arguments.idempotency_key(idempotency_key)
         return await self._pump.submit("cas", collection, fields["key"], request, timeout)
 
     async def delete(
-        self, key: Data, *, collection: str = "", timeout: Duration | None = None
+        self,
+        key: Data,
+        *,
+        collection: str = "",
+        idempotency_key: str | None = None,
+        timeout: Duration | None = None,
     ) -> Future[DeleteResult]:
         """Starts to remove a key."""
         key = arguments.key(key)
         request = protocol.DELETE.request(collection=collection, key=key)
+        request.idempotency_key = arguments.idempotency_key(idempotency_key)
         return await self._pump.submit("delete", collection, key, request, timeout)
 
     async def flush(self) -> None:

@@ -32,6 +32,8 @@ class Pages:
         self._timeout = timeout
         self._open: tuple[runtime.Stream, Link, int] | None = None
         self._responses = 0
+        # With `count_only`, the responses so far stand for this many keys.
+        self.count = 0
         # If there has been a single response, it has read these keys at one instant.
         self.covered: Message | None = None
         self._more = limit != 0 and not (request.end and request.start >= request.end)
@@ -91,6 +93,7 @@ class Pages:
         if not (request.each_page or request.staleness_max_ms):
             self._pin(response.read_version)
         self._responses += 1
+        self.count += response.count
         single = self._responses == 1 and response.HasField("covered")
         self.covered = response.covered if single else None
         values = not request.keys_only

@@ -2,7 +2,6 @@
 
 import re
 from collections.abc import Iterable
-from contextlib import nullcontext
 from typing import TypeVar
 
 from rasputin import _arguments as arguments
@@ -11,7 +10,6 @@ from rasputin._arguments import Data, Duration, LeaseOrId
 from rasputin._kv_messages import Fields
 from rasputin._log_messages import append_fields
 from rasputin._signatures import checked
-from rasputin.aio import _runtime as runtime
 from rasputin.aio._run_reads import CheckedReads, SnapshotReads
 from rasputin.errors import FailedPreconditionError
 from rasputin.logs import Append, NewRecord
@@ -43,9 +41,6 @@ class Transaction:
 
     def __init__(self, reads: CheckedReads | SnapshotReads) -> None:
         self._reads = reads
-        # Each read must be checked against all before it, unless it reads a snapshot.
-        self._reading = runtime.Mutex() if isinstance(reads, CheckedReads) else nullcontext()
-        self._ended = False
         self._required: list[Fields] = []
         self._positions: list[Fields] = []
         # A position names no partition in these collections.
@@ -58,12 +53,22 @@ class Transaction:
 
     async def get(self, key: Data, *, collection: str = "") -> bytes | None:
         """Returns the value of a key, or None if it is absent."""
-        place = name, key = self._name(collection), arguments.key(key)
-        stored = None
-        if place not in self._writes:
-            async with self._reading:
-                self._check_open()
-                stored = await self._reads.get(name, key)
+        return (await self._get(collection, [arguments.key(key)]))[0]
+
+    async def get_many(self, keys: Iterable[Data], *, collection: str = "") -> list[bytes | None]:
+        """Returns what `get` would return for each key, in their order, with one round trip.
+
+        A transaction may name 1,024 keys in all, unless it is `read_only`.
+        """
+        return await self._get(collection, list(map(arguments.key, arguments.listed("keys", keys))))
+
+    async def _get(self, collection: str, keys: list[bytes]) -> list[bytes | None]:
+        name = self._name(collection)
+        unwritten = [key for key in keys if (name, key) not in self._writes]
+        stored = await self._reads.get(name, unwritten) if unwritten else {}
+        return [self._with_own_writes((name, key), stored.get(key)) for key in keys]
+
+    def _with_own_writes(self, place: tuple[str, bytes], stored: bytes | None) -> bytes | None:
         if place in self._writes:
             write = self._writes[place]
             return None if write is None else bytes(write["value"])
@@ -78,19 +83,23 @@ class Transaction:
         start: Data | None = None,
         end: Data | None = None,
         limit: int | None = None,
+        reverse: bool = False,
         collection: str = "",
     ) -> dict[bytes, bytes]:
-        """Returns keys with their values in order. A new key among them is a conflict too."""
+        """Returns keys with their values in order. A new key among them is a conflict too.
+
+        With `reverse` they descend from the end. Keys beyond the `limit` cause no conflict.
+        """
         name = self._name(collection)
         first, last = arguments.interval(prefix, start, end)
         if (limit is not None and not arguments.number("limit", limit)) or b"" < last <= first:
             return {}
-        async with self._reading:
-            self._check_open()
-            return await self._scan(name, first, last, limit)
+        async with self._reads.reading:
+            self._reads.check_running()
+            return await self._scan(name, first, last, limit, reverse)
 
     async def _scan(
-        self, name: str, first: bytes, last: bytes, limit: int | None
+        self, name: str, first: bytes, last: bytes, limit: int | None, reverse: bool
     ) -> dict[bytes, bytes]:
         def within(places: dict[tuple[str, bytes], T]) -> dict[bytes, T]:
             return {
@@ -101,15 +110,18 @@ class Transaction:
 
         own, adds = within(self._writes), within(self._adds)
         deletions = list(own.values()).count(None)
-        seen = await self._reads.scan(name, first, last, limit and limit + deletions)
+        seen = await self._reads.scan(name, first, last, limit and limit + deletions, reverse)
         rows = {entry.key: entry.value for entry in seen if entry.key not in own}
         rows.update((key, write["value"]) for key, write in own.items() if write is not None)
-        keys = sorted({*rows, *adds})[:limit]
-        if len(keys) == limit:
-            # What lies behind the last row has no effect on the result, and may change.
+        keys = sorted({*rows, *adds}, reverse=reverse)[:limit]
+        # What lies beyond the last row has no effect on the result, and may change.
+        if len(keys) == limit and reverse:
+            first = keys[-1]
+            seen = [entry for entry in seen if entry.key >= first]
+        elif len(keys) == limit:
             last = arguments.key_after(keys[-1])
             seen = [entry for entry in seen if entry.key <= keys[-1]]
-        await self._reads.protect(name, first, last, seen)
+        await self._reads.protect(name, first, last, seen[::-1] if reverse else seen)
         return {
             key: _sum(rows.get(key), adds[key]["amount"]) if key in adds else rows[key]
             for key in keys
@@ -184,17 +196,12 @@ class Transaction:
         if position.partition is None:
             self._without_partition.append(position.collection)
 
-    def _check_open(self) -> None:
-        if self._ended:
-            raise FailedPreconditionError("a transaction can only be used within its function")
-        self._reads.check_running()
-
     def _check_writable(self) -> None:
-        self._check_open()
+        self._reads.check_running()
         self._reads.check_writable()
 
     def _name(self, collection: str) -> str:
-        self._check_open()
+        self._reads.check_running()
         return collection or "default"
 
     def _write(self, collection: str, key: bytes, fields: Fields | None) -> None:

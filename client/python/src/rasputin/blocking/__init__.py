@@ -13,6 +13,7 @@ from rasputin.blocking.pipeline import Pipeline
 from rasputin.blocking.producer import Producer
 from rasputin.blocking.recorder import Recorder
 from rasputin.blocking.scan import Scan
+from rasputin.blocking.subscription import Subscription
 from rasputin.blocking.timeseries import TimeSeries
 from rasputin.blocking.transaction import Transaction
 
@@ -31,6 +32,7 @@ __all__ = [
     "Producer",
     "Recorder",
     "Scan",
+    "Subscription",
     "TimeSeries",
     "Transaction",
 ]

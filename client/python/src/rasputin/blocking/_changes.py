@@ -8,13 +8,13 @@ import time
 from rasputin import _kv_messages
 from rasputin import _protocol as protocol
 from rasputin._attempts import Attempts
-from rasputin._failure import Failure
+from rasputin._failure import UPGRADE_ADVICE, Failure
 from rasputin._protocol import Message
 from rasputin.blocking._caller import Caller, encode
 from rasputin.blocking._feed import Feed
 from rasputin.blocking._nodes import Link
 from rasputin.blocking._scope import Scope
-from rasputin.errors import Code
+from rasputin.errors import Code, FailedPreconditionError
 from rasputin.results import Change, ChangeBatch, Entry, WaitResult
 
 _ASK_SECONDS_MIN = 0.05
@@ -24,11 +24,12 @@ _FAR_ASK_SECONDS = 1.0
 _COUNTER_BITS = 16
 
 
-class Subscription:
+class Batches:
     """Turns responses into batches that contain whole transactions."""
 
     def __init__(self, feed: Feed) -> None:
         self._feed = feed
+        self._mark = 0
         # These changes of partial responses lie above the mark.
         self._held: list[Change] = []
 
@@ -36,31 +37,41 @@ class Subscription:
         """Returns the batch that the next response completes, if it does."""
         response, is_first = self._feed.read()
         request = self._feed.request
+        if not response.position:
+            raise FailedPreconditionError(f"{UPGRADE_ADVICE}: the node gives no positions")
         if is_first:
             self._held = []
-            request.history = response.history or request.history
         self._held.extend(_change(change, request.keys_only) for change in response.changes)
-        if response.partial and response.complete_to <= request.after:
+        if response.partial and response.complete_to <= self._mark:
             return []
         if not is_first:
             self._feed.note_progress()
-        mark = request.after = max(request.after, response.complete_to)
+        mark = self._mark = response.complete_to
+        request.position, request.after = response.position, 0
         ready, self._held = self._held, []
         if response.partial:
             self._held = [change for change in ready if change.version > mark]
             ready = [change for change in ready if change.version <= mark]
-        return [ChangeBatch(tuple(ready), mark)]
+        return [ChangeBatch(tuple(ready), mark, response.position)]
 
 
 def _change(change: Message, keys_only: bool) -> Change:
+    key, previous = change.key, None
+    if change.HasField("previous"):
+        old = change.previous
+        value = None if keys_only else old.value
+        previous = Entry(key, value, old.version, old.expires or None, old.lease_id or None)
     return Change(
-        change.key,
+        key,
         None if change.deleted or keys_only else change.value,
         change.version,
         change.deleted,
         change.expires or None,
         change.lease_id or None,
         change.position,
+        change.expired,
+        change.transaction or None,
+        previous,
     )
 
 

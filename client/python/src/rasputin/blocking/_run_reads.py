@@ -4,16 +4,25 @@
 Neither knows the run's own writes. Collections are named in full here.
 """
 
+import copy
 import time
 from collections.abc import Iterable, Sequence
+from contextlib import nullcontext
 
 from rasputin import _protocol as protocol
+from rasputin._arguments import BATCH_OPERATIONS_MAX
 from rasputin._kv_messages import Fields
 from rasputin._protocol import Message
+from rasputin.blocking import _runtime as runtime
 from rasputin.blocking._caller import Caller
 from rasputin.blocking._commits import RunCommits
 from rasputin.blocking.scan import Pages, Scan
-from rasputin.errors import ConflictError, FailedPreconditionError, InvalidArgumentError
+from rasputin.errors import (
+    ConflictError,
+    FailedPreconditionError,
+    InvalidArgumentError,
+    RasputinError,
+)
 from rasputin.results import Entry
 
 # These limits are those of rasputin/txn/v1/txn.proto.
@@ -42,13 +51,40 @@ def _includes(span: Message, start: bytes, end: bytes) -> bool:
     return bool(span.start <= start and (not span.end or b"" < end <= span.end))
 
 
-class CheckedReads:
+def _value(response: Message) -> bytes | None:
+    return bytes(response.value) if response.found else None
+
+
+class _Reads:
+    """What both ways share."""
+
+    # The function has returned.
+    ended = False
+
+    def check_running(self) -> None:
+        """Fails if the run is over."""
+        if self.ended:
+            raise FailedPreconditionError("a transaction can only be used within its function")
+
+
+class _SharedCall:
+    """The keys of the gets that wait for the same call, and the error with which it has failed."""
+
+    def __init__(self) -> None:
+        self.places: list[tuple[str, bytes]] = []
+        self.error: RasputinError | None = None
+
+
+class CheckedReads(_Reads):
     """Reads the newest values, and has the cluster check that the earlier ones still hold.
 
-    The caller makes one read at a time. A scan counts as a read only after `protect`.
+    A scan counts as a read only after `protect`. The caller holds `reading` for both.
     """
 
     def __init__(self, commits: RunCommits) -> None:
+        # Each read must be checked against all before it.
+        self.reading = runtime.Mutex()
+        self._next_call = _SharedCall()
         self.comparisons: list[Fields] = []
         self._commits = commits
         self._values: dict[tuple[str, bytes], bytes | None] = {}
@@ -58,7 +94,8 @@ class CheckedReads:
         self._covered: Message | None = None
 
     def check_running(self) -> None:
-        """Fails if the run has met a conflict."""
+        """Also fails if the run has met a conflict."""
+        super().check_running()
         if self._commits.conflict is not None:
             raise ConflictError(
                 "others have changed what this run has read; let the function end to run it again"
@@ -67,24 +104,45 @@ class CheckedReads:
     def check_writable(self) -> None:
         """Does nothing, because such a run may write."""
 
-    def get(self, name: str, key: bytes) -> bytes | None:
-        """Returns the value of a key, or None if it is absent."""
-        if (name, key) in self._values:
-            return self._values[name, key]
-        if self.comparisons:
-            checked = self._check([], [{"collection": name, "get": {"key": key}}])
-            response = checked.results[0].get
-        else:
-            request = protocol.GET.request(collection=name, key=key)
-            response = self._commits.caller.call(protocol.GET, request, self._commits.timeout)
-        seen = {"version": response.version} if response.found else {"absent": True}
-        self.comparisons.append({"collection": name, "key": key, **seen})
-        self._values[name, key] = response.value if response.found else None
-        return self._values[name, key]
+    def get(self, name: str, keys: Sequence[bytes]) -> dict[bytes, bytes | None]:
+        """Returns the value of each key, or None if it is absent. Gets that wait share a call."""
+        call = self._next_call
+        call.places += [(name, key) for key in keys]
+        with self.reading:
+            self.check_running()
+            if call is self._next_call:
+                self._next_call = _SharedCall()
+            # If the get that made the call was cancelled, the next one makes it again.
+            if any((name, key) not in self._values for key in keys):
+                if call.error is not None:
+                    raise copy.copy(call.error)
+                try:
+                    self._read([one for one in call.places if one not in self._values])
+                except RasputinError as error:
+                    call.error = copy.copy(error)
+                    raise
+        return {key: self._values[name, key] for key in keys}
 
-    def scan(self, name: str, start: bytes, end: bytes, limit: int | None) -> list[Entry]:
+    def _read(self, places: list[tuple[str, bytes]]) -> None:
+        places, commits = list(dict.fromkeys(places)), self._commits
+        if self.comparisons or len(places) > 1:
+            gets = [{"collection": name, "get": {"key": key}} for name, key in places]
+            responses = [result.get for result in (self._check([], gets)).results]
+        else:
+            request = protocol.GET.request(collection=places[0][0], key=places[0][1])
+            responses = [commits.caller.call(protocol.GET, request, commits.timeout)]
+        for (name, key), response in zip(places, responses, strict=True):
+            seen = {"version": response.version} if response.found else {"absent": True}
+            self.comparisons.append({"collection": name, "key": key, **seen})
+            self._values[name, key] = _value(response)
+
+    def scan(
+        self, name: str, start: bytes, end: bytes, limit: int | None, reverse: bool
+    ) -> list[Entry]:
         """Returns rows that the function must not see before `protect`."""
-        request = protocol.SCAN.request(collection=name, start=start, end=end, each_page=True)
+        request = protocol.SCAN.request(
+            collection=name, start=start, end=end, reverse=reverse, each_page=True
+        )
         pages = Pages(self._commits.caller, request, self._commits.timeout, limit=limit)
         seen = []
         key_bytes = 0
@@ -101,7 +159,7 @@ class CheckedReads:
         return seen
 
     def protect(self, name: str, start: bytes, end: bytes, seen: Iterable[Entry]) -> None:
-        """Adds the part of the last scan on which its result depends."""
+        """Adds the part of the last scan on which its result depends. Its rows must ascend."""
         further = _interval_comparisons(name, start, end, seen)
         if self.comparisons or self._covered is None or not _includes(self._covered, start, end):
             self._check(further, [])
@@ -121,19 +179,17 @@ class CheckedReads:
                 self.check_running()
 
 
-class SnapshotReads:
+class SnapshotReads(_Reads):
     """Reads a snapshot of whole collections, and keeps it readable. Reads may overlap."""
 
     def __init__(self, caller: Caller, timeout: float, names: Sequence[str]) -> None:
+        self.reading = nullcontext()
         self._caller = caller
         self._timeout = timeout
         self._names = names
         self._hold_seconds = min(max(timeout, _HOLD_SECONDS_MIN), _HOLD_SECONDS_MAX)
         self._version = 0
         self._held_at = 0.0
-
-    def check_running(self) -> None:
-        """Does nothing, because such a run meets no conflict."""
 
     def check_writable(self) -> None:
         """Always fails."""
@@ -154,17 +210,40 @@ class SnapshotReads:
         self._version = (self._caller.call(protocol.SNAPSHOT, request, self._timeout)).version
         self._held_at = now
 
-    def get(self, name: str, key: bytes) -> bytes | None:
-        """Returns the value of a key, or None if it is absent."""
-        self._prepare(name)
-        request = protocol.GET.request(collection=name, key=key, at=self._version)
-        response = self._caller.call(protocol.GET, request, self._timeout)
-        return bytes(response.value) if response.found else None
+    def get(self, name: str, keys: Sequence[bytes]) -> dict[bytes, bytes | None]:
+        """Returns the value of each key, or None if it is absent."""
+        keys = list(dict.fromkeys(keys))
+        values: dict[bytes, bytes | None] = {}
+        for first in range(0, len(keys), BATCH_OPERATIONS_MAX):
+            some = keys[first : first + BATCH_OPERATIONS_MAX]
+            if len(some) > 1:
+                values |= self._get_in_batch(name, some)
+            # A single get has room for any value, and repeats or reports any other error.
+            for key in some:
+                if key not in values:
+                    self._prepare(name)
+                    request = protocol.GET.request(collection=name, key=key, at=self._version)
+                    response = self._caller.call(protocol.GET, request, self._timeout)
+                    values[key] = _value(response)
+        return values
 
-    def scan(self, name: str, start: bytes, end: bytes, limit: int | None) -> list[Entry]:
+    def _get_in_batch(self, name: str, keys: Sequence[bytes]) -> dict[bytes, bytes | None]:
+        """Leaves out the keys whose operations have failed."""
+        self._prepare(name)
+        gets = [{"get": {"key": key}} for key in keys]
+        request = protocol.BATCH.request(collection=name, operations=gets, at=self._version)
+        response = self._caller.call(protocol.BATCH, request, self._timeout)
+        results = zip(keys, response.results, strict=True)
+        return {key: _value(result.get) for key, result in results if result.HasField("get")}
+
+    def scan(
+        self, name: str, start: bytes, end: bytes, limit: int | None, reverse: bool
+    ) -> list[Entry]:
         """Returns the rows of an interval."""
         self._prepare(name)
-        request = protocol.SCAN.request(collection=name, start=start, end=end, at=self._version)
+        request = protocol.SCAN.request(
+            collection=name, start=start, end=end, reverse=reverse, at=self._version
+        )
         seen = []
         with Scan(Pages(self._caller, request, self._timeout, limit=limit)) as scan:
             for entry in scan:

@@ -58,7 +58,7 @@ class Runs:
         try:
             return finished(function(transaction), transaction)
         finally:
-            transaction._ended = True
+            reads.ended = True
 
     def until_committed(self, function: Callable[[Transaction], T]) -> T:
         """Runs the function again after each conflict."""
@@ -93,7 +93,7 @@ class Runs:
             self._refuse_used_key()
             raise
         finally:
-            transaction._ended = True
+            reads.ended = True
         if commits.conflict is None and self._commit(transaction, reads, commits):
             return [result]
         return []

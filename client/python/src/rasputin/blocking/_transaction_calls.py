@@ -1,7 +1,6 @@
 # Generated from aio/_transaction_calls.py by client/python/generate.sh. Do not edit.
-"""The client's calls for transactions, snapshots and changes."""
+"""The client's calls for transactions and snapshots."""
 
-import math
 import time
 from collections.abc import Callable, Iterable
 from typing import TypeVar
@@ -14,13 +13,10 @@ from rasputin._arguments import Data, Duration
 from rasputin._log_messages import append_fields
 from rasputin._signatures import checked
 from rasputin.blocking._caller import Caller
-from rasputin.blocking._changes import Subscription, Wait, Watch
 from rasputin.blocking._commits import send_commit
 from rasputin.blocking._draining import draining
-from rasputin.blocking._feed import Feed
 from rasputin.blocking._partitions import check_sole_partition
 from rasputin.blocking._runs import Runs
-from rasputin.blocking.cursor import Cursor, LiveCursor
 from rasputin.blocking.transaction import Transaction
 from rasputin.errors import InvalidArgumentError
 from rasputin.logs import Append
@@ -34,7 +30,7 @@ from rasputin.operations import (
     Set,
     SetPosition,
 )
-from rasputin.results import Appended, ChangeBatch, CommitResult, Entry, WaitResult
+from rasputin.results import Appended, CommitResult
 
 T = TypeVar("T")
 
@@ -161,7 +157,7 @@ class TransactionCalls:
     ) -> int:
         """Returns a version at which the intervals stay readable for a while.
 
-        Pass it to reads as `at`, and to `subscribe` as `after`.
+        Pass it to reads as `at`, and to `subscribe` as `after_version`.
 
         Args:
             intervals: The keys to hold. Without any, that is the whole collection "default".
@@ -175,77 +171,3 @@ class TransactionCalls:
             hold_ms=arguments.milliseconds("hold", hold),
         )
         return int((self._caller.call(protocol.SNAPSHOT, request, timeout)).version)
-
-    def subscribe(
-        self,
-        *,
-        prefix: Data | None = None,
-        start: Data | None = None,
-        end: Data | None = None,
-        after: int | None = None,
-        by_key: bool = False,
-        keys_only: bool = False,
-        collection: str = "",
-        timeout: Duration | None = None,
-    ) -> LiveCursor[ChangeBatch]:
-        """Returns every change of some keys once, in batches of whole transactions.
-
-        The changes begin above the version `after`. Without it, they include every write that
-        begins after this call has returned; with asyncio, the call. The first batch is empty,
-        and later ones may be empty too. With `by_key` only the changes of each key are in order,
-        and those above `complete_to` may come again. The subscription fails when no node has served
-        it for the timeout, or with `HistoryGoneError`.
-        """
-        first, last = arguments.interval(prefix, start, end)
-        request = protocol.SUBSCRIBE.request(
-            collection=collection,
-            start=first,
-            end=last,
-            after=arguments.version("after", after),
-            by_key=by_key,
-            keys_only=keys_only,
-        )
-        feed = Feed(self._caller, protocol.SUBSCRIBE, request, self._caller.seconds(timeout))
-        return LiveCursor(feed.scope, Subscription(feed).next, from_now=not request.after)
-
-    def watch(
-        self, key: Data, *, collection: str = "", timeout: Duration | None = None
-    ) -> Cursor[Entry | None]:
-        """Returns the present state of a key, and then each newer one that it finds.
-
-        None says that the key is absent. States that follow each other quickly may be skipped.
-        """
-        watch = Watch(self._caller, collection, arguments.key(key), self._caller.seconds(timeout))
-        return Cursor(watch.scope, watch.next)
-
-    def wait_for_change(
-        self,
-        key: Data | Interval,
-        *,
-        after: int | None = None,
-        wait: Duration | None = None,
-        collection: str = "",
-        timeout: Duration | None = None,
-    ) -> WaitResult:
-        """Waits until a key or an interval has changed. It may report a change too many.
-
-        Args:
-            key: The key, or an interval.
-            after: Waits for a change above this version. Without it, the wait is from now on.
-            wait: Returns a false result after this time. Without it, the wait has no end.
-            collection: The name of the collection, unless the interval has one.
-            timeout: The wait fails when no node has answered for this long.
-        """
-        request = protocol.WATCH.request(collection=collection)
-        request.after = arguments.version("after", after)
-        if isinstance(key, Interval):
-            request.key, request.end = arguments.interval(key.prefix, key.start, key.end)
-            request.to_end = not request.end
-            request.collection = key.collection or collection
-            if b"" < request.end <= request.key:
-                raise InvalidArgumentError("the interval is empty, so it would never change")
-        else:
-            request.key = arguments.key(key)
-        seconds = math.inf if wait is None else arguments.seconds("wait", wait)
-        caller = self._caller
-        return Wait(caller, caller.scope, request, seconds).run(caller.seconds(timeout))

@@ -15,7 +15,7 @@ from rasputin._protocol import Message
 from rasputin._signatures import checked
 from rasputin.blocking import _runtime as runtime
 from rasputin.blocking._caller import Caller
-from rasputin.blocking._changes import Subscription
+from rasputin.blocking._changes import Batches
 from rasputin.blocking._feed import Feed
 from rasputin.blocking._scope import Scope
 from rasputin.blocking.scan import Pages, Scan
@@ -149,11 +149,11 @@ class Cache:
 
     def _follow(self) -> None:
         feed = Feed(self._caller, protocol.SUBSCRIBE, self._request, self._caller.timeout)
-        subscription = Subscription(feed)
+        batches = Batches(feed)
         try:
             self._scope.at_end(feed.scope.end)
             while True:
-                self._apply(subscription.next())
+                self._apply(batches.next())
         finally:
             self._scope.forget(feed.scope.end)
             feed.scope.end()

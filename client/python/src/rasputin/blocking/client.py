@@ -21,6 +21,7 @@ from rasputin._failure import UPGRADE_ADVICE
 from rasputin._signatures import checked_with_init
 from rasputin.blocking import _runtime as runtime
 from rasputin.blocking._caller import Caller
+from rasputin.blocking._change_calls import ChangeCalls
 from rasputin.blocking._draining import draining
 from rasputin.blocking._key_calls import KeyCalls
 from rasputin.blocking._scope import Scope
@@ -38,7 +39,7 @@ from rasputin.results import LeasedKey, LeaseInfo, ListedLease
 
 
 @checked_with_init
-class Client(KeyCalls, TransactionCalls):
+class Client(KeyCalls, TransactionCalls, ChangeCalls):
     """A client of one cluster. Make one, and share it among threads.
 
     It connects at its first call, and repeats calls so that a write takes effect once. Text is
