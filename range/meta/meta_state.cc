@@ -18,6 +18,7 @@
 #include "range/meta/meta_restores.h"
 #include "range/meta/meta_rows.h"
 #include "range/meta/meta_settings.h"
+#include "range/meta/meta_subscribers.h"
 #include "range/meta/meta_version.h"
 #include "range/types/descriptor.h"
 #include "range/types/formats.h"
@@ -194,6 +195,14 @@ absl::StatusOr<kv::Outcome> SetStoreState(const storage::v1::SetStoreState& comm
   return Done(MetaResult());
 }
 
+absl::StatusOr<kv::Outcome> PutRanges(const storage::v1::PutRanges& command,
+                                      kv::IndexedBatch* batch) {
+  for (const RangeDescriptor& range : command.ranges()) {
+    if (absl::Status status = meta::PutRange(range, batch); !status.ok()) return status;
+  }
+  return Done(MetaResult());
+}
+
 absl::StatusOr<kv::Outcome> SetPlacement(const storage::v1::SetPlacement& command,
                                          kv::IndexedBatch* batch) {
   batch->Put(Row("p"), meta::Serialize(command));
@@ -329,10 +338,7 @@ absl::StatusOr<kv::Outcome> ApplyMetaCommand(const absl::Cord& body, kv::Indexed
   }
   switch (command.command_case()) {
     case MetaCommand::kPutRanges:
-      for (const RangeDescriptor& range : command.put_ranges().ranges()) {
-        if (absl::Status status = meta::PutRange(range, batch); !status.ok()) return status;
-      }
-      return Done(MetaResult());
+      return PutRanges(command.put_ranges(), batch);
     case MetaCommand::kAllocateIds:
       return AllocateIds(command.allocate_ids(), batch);
     case MetaCommand::kCreateCollection:
@@ -385,6 +391,8 @@ absl::StatusOr<kv::Outcome> ApplyMetaCommand(const absl::Cord& body, kv::Indexed
       return meta::ExtendHistory(command.extend_history(), batch);
     case MetaCommand::kRaiseRevision:
       return meta::RaiseRevision(command.raise_revision(), batch);
+    case MetaCommand::kSubscriber:
+      return meta::ChangeSubscriber(command.subscriber(), batch);
     case MetaCommand::COMMAND_NOT_SET:
       break;
   }
@@ -453,6 +461,9 @@ absl::StatusOr<kv::Outcome> AnswerMetaQuery(const absl::Cord& body, const kv::En
       break;
     case MetaQuery::kBackupsAfter:
       status = meta::QueryBackups(query.backups_after(), limit, engine, &result);
+      break;
+    case MetaQuery::kSubscribers:
+      status = meta::QuerySubscribers(query.subscribers(), limit, engine, &result);
       break;
     case MetaQuery::QUERY_NOT_SET:
       return Refusal(kv::OutcomeCode::kInvalidArgument,

@@ -25,6 +25,7 @@
 #include "server/front/autopilot/placement_controller.h"
 #include "server/front/autopilot/quota_watch.h"
 #include "server/front/autopilot/settings_keeper.h"
+#include "server/front/autopilot/subscriber_watch.h"
 #include "server/front/calls/call_deadline.h"
 #include "server/front/calls/call_status.h"
 #include "server/front/calls/call_table.h"
@@ -45,6 +46,7 @@
 #include "server/front/directory/upgrader.h"
 #include "server/front/heat/heat_recorder.h"
 #include "server/front/history/merge_guard.h"
+#include "server/front/history/positions.h"
 #include "server/front/history/protected_timestamps.h"
 #include "server/front/history/range_closer.h"
 #include "server/front/history/real_time_order.h"
@@ -75,9 +77,11 @@
 #include "server/front/services/backups/seal_calls.h"
 #include "server/front/services/backups/swap_calls.h"
 #include "server/front/services/changes/change_calls.h"
+#include "server/front/services/changes/named_subscribers.h"
 #include "server/front/services/directory/directory_calls.h"
 #include "server/front/services/directory/directory_follow_calls.h"
 #include "server/front/services/etcd/etcd_calls.h"
+#include "server/front/services/keys/interval_deletions.h"
 #include "server/front/services/keys/kv_calls.h"
 #include "server/front/services/keys/kv_pipeline_calls.h"
 #include "server/front/services/keys/kv_sender.h"
@@ -164,7 +168,8 @@ class FrontEnd::Impl {
   DescriptorPublisher publisher{&parts, self, store, &meta};
   PermissionsFollower permissions_follower{&parts, &options, &meta, ports.permissions};
 
-  RangeCloser closer{&parts, &dispatcher, &meta};
+  RangeCloser closer{&parts, &dispatcher, &meta, &version};
+  Positions positions{&parts, &options, store, &meta, &version};
   ProtectedTimestamps protections{&parts, &options, self, store, &closer};
   RetentionKeeper retention{&parts, &options, store, &router, &meta, &closer};
   MergeGuard merge_guard{&parts, &options, &dispatcher};
@@ -195,10 +200,15 @@ class FrontEnd::Impl {
   KvCalls kv_calls{&parts, &options,   &counters, &router,      &meta,        &version,
                    &calls, &kv_sender, &combiner, &protections, &inner_calls, &txn_calls};
   KvPipelineCalls pipeline_calls{&parts, &options, &router, &calls, &kv_calls};
+  IntervalDeletions interval_deletions{&parts, &options, store,  &router, &dispatcher,
+                                       &meta,  &version, &items, &closer, &order};
   SnapshotCalls snapshot_calls{&parts, &options, &router, &meta, &calls, &protections, &order};
   ProtectedTimestampCalls protected_timestamp_calls{&parts, &options, &router, &meta, &closer};
-  ChangeCalls change_calls{&parts,      &options, store,  &counters,    &router,
-                           &dispatcher, &meta,    &calls, &protections, &order};
+  NamedSubscribers named_subscribers{&parts, store,        &router, &meta,     &version,
+                                     &calls, &protections, &order,  &positions};
+  ChangeCalls change_calls{
+      &parts, &options,     store,  &counters, &router,    &dispatcher,       &meta,
+      &calls, &protections, &order, &version,  &positions, &named_subscribers};
   BackupCalls backup_calls{&parts,      &options, store,        &router,
                            &dispatcher, &meta,    &protections, &order};
   BackupListCalls backup_list_calls{&parts, &router, &meta, &calls};
@@ -208,9 +218,9 @@ class FrontEnd::Impl {
   SwapCalls swap_calls{&parts, &router, &dispatcher, &meta, &version, &calls, &lease_holders};
   LockCalls lock_calls{&parts, &options, store,        &router,
                        &calls, &items,   &inner_calls, &lease_ranges};
-  LogCalls log_calls{&parts,       &options,    self,         store,         &counters,
-                     &router,      &dispatcher, &version,     &calls,        &items,
-                     &inner_calls, &upkeep,     &coordinator, &lease_ranges, &protections};
+  LogCalls log_calls{&parts,       &options,      self,         store,     &counters,    &router,
+                     &dispatcher,  &version,      &calls,       &items,    &inner_calls, &upkeep,
+                     &coordinator, &lease_ranges, &protections, &positions};
   ObjectCalls object_calls{&parts,   &options, store,  &counters, &router,     &dispatcher,
                            &version, &calls,   &items, &upkeep,   &protections};
   CellSender cell_sender{&options, &counters, &router, &scheduler, &dispatcher, &version};
@@ -258,6 +268,7 @@ class FrontEnd::Impl {
   FenceWatch fence_watch{&parts, self, &router, &meta, &version, &follower};
   QuotaWatch quota_watch{&parts, &options, self, &router, &dispatcher, &meta};
   BackupWatch backup_watch{&parts, &options, self, &meta};
+  SubscriberWatch subscriber_watch{&parts, &options, self, store, &meta, &version};
   SettingsKeeper settings_keeper{&parts, &options, self, store, &dispatcher, &meta, &settings};
   PlacementController placement{
       &parts,          &options,   self,         &counters,      &dispatcher, &meta,
@@ -478,6 +489,10 @@ std::vector<uint64_t> FrontEnd::ListNearQuota() const { return impl_->quota_watc
 
 std::vector<backup::v1::Backup> FrontEnd::ListBackups(const ClockReading& now) const {
   return impl_->backup_watch.List(now);
+}
+
+std::vector<inspection::v1::SubscriberLag> FrontEnd::ListSubscriberLags() const {
+  return impl_->subscriber_watch.List();
 }
 
 void FrontEnd::ReportLogGroups(const ClockReading& now, inspection::v1::StoreHealth* health) const {

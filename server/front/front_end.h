@@ -125,6 +125,8 @@ class FrontEnd {
   std::vector<uint64_t> ListNearQuota() const;  // See QuotaWatch::ListNearQuota.
   // See BackupWatch::List.
   std::vector<backup::v1::Backup> ListBackups(const ClockReading& now) const;
+  // See SubscriberWatch::List.
+  std::vector<inspection::v1::SubscriberLag> ListSubscriberLags() const;
   // See RollUpJob::ListLargeMetrics.
   std::vector<inspection::v1::LargeMetric> ListLargeMetrics(const ClockReading& now) const;
   void ReportIngestion(const ClockReading& now, inspection::v1::StoreHealth* health) const;

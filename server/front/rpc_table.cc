@@ -24,6 +24,7 @@
 #include "server/front/services/backups/seal_calls.h"
 #include "server/front/services/backups/swap_calls.h"
 #include "server/front/services/changes/change_calls.h"
+#include "server/front/services/changes/named_subscribers.h"
 #include "server/front/services/directory/directory_calls.h"
 #include "server/front/services/directory/directory_follow_calls.h"
 #include "server/front/services/etcd/cluster/cluster_service.h"
@@ -36,6 +37,7 @@
 #include "server/front/services/etcd/transfer/transfer_service.h"
 #include "server/front/services/etcd/users/user_service.h"
 #include "server/front/services/etcd/watch/watch_service.h"
+#include "server/front/services/keys/interval_deletions.h"
 #include "server/front/services/keys/kv_calls.h"
 #include "server/front/services/keys/kv_pipeline_calls.h"
 #include "server/front/services/leases/client_lease_calls.h"
@@ -105,6 +107,8 @@ constexpr RpcRow kRows[] = {
     Serve<&KvCalls::Start>(Rpc::kKvDelete, {Demand::kDelete, Effect::kData},
                            kCarriesValues | kGathers),
     Serve<&KvCalls::Start>(Rpc::kKvBatch, {Demand::kBatch, Effect::kData}, kCarriesValues),
+    Serve<&IntervalDeletions::Delete>(Rpc::kKvDeleteInterval,
+                                      {Demand::kDeleteInterval, Effect::kData}),
     Serve<&KvPipelineCalls::Pipeline>(Rpc::kKvPipeline, {Demand::kPipeline, Effect::kData},
                                       kOwnDeadline),
     Serve<&TxnCalls::Commit>(Rpc::kTxnCommit, {Demand::kCommit, Effect::kData}, kCarriesValues),
@@ -113,6 +117,14 @@ constexpr RpcRow kRows[] = {
     Serve<&ChangeCalls::Subscribe>(Rpc::kChangeSubscribe, {Demand::kSubscribe, Effect::kNone},
                                    kEndless),
     Serve<&ChangeCalls::Watch>(Rpc::kChangeWatch, {Demand::kWatch, Effect::kNone}, kEndless),
+    Serve<&NamedSubscribers::Create>(Rpc::kChangeCreateSubscriber,
+                                     {Demand::kCreateSubscriber, Effect::kData}),
+    Serve<&NamedSubscribers::Acknowledge>(Rpc::kChangeAcknowledge,
+                                          {Demand::kAcknowledge, Effect::kData}),
+    Serve<&NamedSubscribers::List>(Rpc::kChangeListSubscribers,
+                                   {Demand::kListSubscribers, Effect::kNone}),
+    Serve<&NamedSubscribers::Remove>(Rpc::kChangeRemoveSubscriber,
+                                     {Demand::kRemoveSubscriber, Effect::kData}),
     Serve<&BackupCalls::ReadChanges>(Rpc::kBackupReadChanges,
                                      {Demand::kReadChanges, Effect::kNone}),
     Serve<&BackupCalls::ReadJournal>(Rpc::kBackupReadJournal,

@@ -51,6 +51,7 @@ const TITLES = {
   'metrics-refused': () => 'metrics are refused',
   'log-group-stuck': () => 'a group of readers cannot go on',
   'log-group-behind': () => 'readers are about to lose records',
+  'subscriber-behind': () => 'a subscriber is far behind',
   'log-stream-lopsided': () => 'a stream uses only one of its partitions',
   'metric-at-series-limit': () => 'a metric gets no new series',
   'metric-many-series': () => 'a metric has very many series',

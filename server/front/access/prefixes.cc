@@ -58,6 +58,16 @@ constexpr IntervalFields kSubscribeIntervals = {
     .start = change::v1::SubscribeRequest::kStartFieldNumber,
     .end = change::v1::SubscribeRequest::kEndFieldNumber,
     .prefix = change::v1::SubscribeRequest::kPrefixFieldNumber};
+constexpr IntervalFields kDeletedIntervals = {
+    .request = "DeleteIntervalRequest",
+    .start = kv::v1::DeleteIntervalRequest::kStartFieldNumber,
+    .end = kv::v1::DeleteIntervalRequest::kEndFieldNumber,
+    .prefix = kv::v1::DeleteIntervalRequest::kPrefixFieldNumber};
+constexpr IntervalFields kSubscriberIntervals = {
+    .request = "CreateSubscriberRequest",
+    .start = change::v1::CreateSubscriberRequest::kStartFieldNumber,
+    .end = change::v1::CreateSubscriberRequest::kEndFieldNumber,
+    .prefix = change::v1::CreateSubscriberRequest::kPrefixFieldNumber};
 constexpr IntervalFields kWatchIntervals = {.request = "WatchRequest",
                                             .bounds = "`key`, `end` or `to_end`",
                                             .start = change::v1::WatchRequest::kKeyFieldNumber,
@@ -75,6 +85,10 @@ const IntervalFields* IntervalFieldsOf(Demand demand) {
       return &kSnapshotIntervals;
     case Demand::kSubscribe:
       return &kSubscribeIntervals;
+    case Demand::kDeleteInterval:
+      return &kDeletedIntervals;
+    case Demand::kCreateSubscriber:
+      return &kSubscriberIntervals;
     case Demand::kWatch:
       return &kWatchIntervals;
     default:

@@ -20,6 +20,7 @@
 #include "rasputin/admin/v1/admin.pb.h"
 #include "rasputin/backup/v1/backup.pb.h"
 #include "rasputin/change/v1/change.pb.h"
+#include "rasputin/kv/v1/kv.pb.h"
 #include "rasputin/storage/v1/txn.pb.h"
 #include "rasputin/txn/v1/txn.pb.h"
 #include "rasputin/type/v1/rights.pb.h"
@@ -132,7 +133,12 @@ class Check {
   absl::Status Commit();
   absl::Status Snapshot();
   absl::Status AwaitTurn();
-  absl::Status Subscribe();
+  absl::Status DeleteInterval();
+  template <typename Request>
+  absl::Status Follow();
+  absl::Status Acknowledge();
+  absl::Status ListSubscribers();
+  absl::Status RemoveSubscriber();
   absl::Status Watch();
   absl::Status Lock();
   template <typename Request>
@@ -331,10 +337,47 @@ absl::Status Check::Snapshot() {
   return absl::OkStatus();
 }
 
-absl::Status Check::Subscribe() {
-  const auto request = DecodeRequest<change::v1::SubscribeRequest>(request_);
+// The answer shows how many keys there were.
+absl::Status Check::DeleteInterval() {
+  const auto request = DecodeRequest<kv::v1::DeleteIntervalRequest>(request_);
+  if (!request.ok()) return request.status();
+  const absl::string_view collection = RealName(request->collection());
+  const KeyInterval keys{request->start(), request->end()};
+  const absl::Status written = Require(grants_.Covers(ACTION_WRITE, collection, keys),
+                                       "write all keys of this interval in", collection);
+  return written.ok() ? Interval(collection, keys) : written;
+}
+
+template <typename Request>
+absl::Status Check::Follow() {
+  const auto request = DecodeRequest<Request>(request_);
   if (!request.ok()) return request.status();
   return Interval(RealName(request->collection()), {request->start(), request->end()});
+}
+
+// [T-125] The next three name no keys. The front end keeps the caller to his own subscribers.
+absl::Status Check::Acknowledge() {
+  const auto request = DecodeRequest<change::v1::AcknowledgeRequest>(request_);
+  if (!request.ok()) return request.status();
+  const absl::string_view collection = RealName(request->collection());
+  return Require(grants_.Names(collection), "see", collection);
+}
+
+absl::Status Check::ListSubscribers() {
+  const auto request = DecodeRequest<change::v1::ListSubscribersRequest>(request_);
+  if (!request.ok()) return request.status();
+  const absl::string_view collection = RealName(request->collection());
+  return Require(grants_.Has(ACTION_INSPECT) || grants_.Names(collection), "see", collection);
+}
+
+absl::Status Check::RemoveSubscriber() {
+  const auto request = DecodeRequest<change::v1::RemoveSubscriberRequest>(request_);
+  if (!request.ok()) return request.status();
+  if (grants_.Has(type::v1::ACTION_OPERATE)) return absl::OkStatus();
+  const absl::string_view collection = RealName(request->collection());
+  if (!request->user().empty() && request->user() != principal_.caller().user)
+    return Deny("remove the subscribers of another user in", collection);
+  return Require(grants_.Names(collection), "see", collection);
 }
 
 absl::Status Check::Watch() {
@@ -485,6 +528,26 @@ rasputin::v1::ErrorReason ReasonOf(absl::StatusCode code) {
   }
 }
 
+// Judges the demands of ChangeService, and refuses all others.
+absl::Status CheckFollower(Check& check, Demand demand) {
+  switch (demand) {
+    case Demand::kSubscribe:
+      return check.Follow<change::v1::SubscribeRequest>();
+    case Demand::kWatch:
+      return check.Watch();
+    case Demand::kCreateSubscriber:
+      return check.Follow<change::v1::CreateSubscriberRequest>();
+    case Demand::kAcknowledge:
+      return check.Acknowledge();
+    case Demand::kListSubscribers:
+      return check.ListSubscribers();
+    case Demand::kRemoveSubscriber:
+      return check.RemoveSubscriber();
+    default:
+      return check.Require(false, "make this call");
+  }
+}
+
 // Judges the demands that depend on the request.
 absl::Status CheckContent(Check& check, Demand demand, absl::Cord* results) {
   switch (demand) {
@@ -508,10 +571,6 @@ absl::Status CheckContent(Check& check, Demand demand, absl::Cord* results) {
       return check.AwaitTurn();
     case Demand::kSnapshot:
       return check.Snapshot();
-    case Demand::kSubscribe:
-      return check.Subscribe();
-    case Demand::kWatch:
-      return check.Watch();
     case Demand::kLock:
       return check.Lock();
     case Demand::kCreateCollection:
@@ -547,8 +606,10 @@ absl::Status CheckContent(Check& check, Demand demand, absl::Cord* results) {
     case Demand::kReadKeyspace:
     case Demand::kWriteKeyspace:
       return check.Keyspace(demand);
+    case Demand::kDeleteInterval:
+      return check.DeleteInterval();
     default:
-      return check.Require(false, "make this call");
+      return CheckFollower(check, demand);
   }
 }
 

@@ -232,7 +232,8 @@ struct FrontOptions {
   Duration upkeep_period = std::chrono::seconds(1);
   // How often the leader of the meta range measures the collections that have a quota.
   Duration quota_period = std::chrono::seconds(1);
-  // How often the leader of the meta range reads the list of backups. Zero turns that off.
+  // How often the leader of the meta range reads the backups and the named subscribers. Zero turns
+  // that off.
   Duration backups_period{};
   // The least time to live of a client lease. Leaders look for due leases at least this often.
   Duration client_lease_ttl_min = std::chrono::seconds(1);

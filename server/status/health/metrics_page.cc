@@ -16,6 +16,7 @@
 #include "server/os/clock/clock.h"
 #include "server/status/health/blob_metrics.h"
 #include "server/status/health/group_lag_text.h"
+#include "server/status/health/subscriber_lag_text.h"
 #include "server/telemetry/metrics/backup_state.h"
 #include "server/telemetry/metrics/keyspace_uses.h"
 #include "server/telemetry/metrics/load_text.h"
@@ -186,6 +187,7 @@ void MetricsPage::Sample() {
   inspection::v1::StoreHealth groups;
   loop->front()->ReportLogGroups(ReadClocks(), &groups);
   text += RenderGroupLags(groups, shows_names_);
+  text += RenderSubscriberLags(loop->front()->ListSubscriberLags(), shows_names_);
   const ClockReading now = ReadClocks();
   text += RenderBackups(loop->front()->ListBackups(now), now.wall_us / 1000, shows_names_);
   if (const auto keyspaces = loop->front()->ListKeyspaces(); !keyspaces.empty()) {

@@ -31,6 +31,7 @@
 #include "server/status/inspection/integrity_problems.h"
 #include "server/status/inspection/overview.h"
 #include "server/status/inspection/sickness_problems.h"
+#include "server/status/inspection/subscriber_problems.h"
 #include "server/telemetry/metrics/backup_state.h"
 #include "server/telemetry/metrics/keyspace_uses.h"
 
@@ -352,6 +353,9 @@ inspection::v1::StoreHealth NodeReporter::DescribeStoreHealth(const ClockReading
     one.clear_collections();  // The list may be long.
     if (IsBackupOverdue(one) || IsBackupFailing(one, now.wall_us / 1000))
       *health.add_troubled_backups() = std::move(one);
+  }
+  for (inspection::v1::SubscriberLag& lag : loop->front()->ListSubscriberLags()) {
+    if (IsSubscriberLate(lag)) *health.add_late_subscribers() = std::move(lag);
   }
   return health;
 }

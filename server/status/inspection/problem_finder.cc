@@ -22,6 +22,7 @@
 #include "server/status/inspection/sender_problems.h"
 #include "server/status/inspection/series_problems.h"
 #include "server/status/inspection/store_problems.h"
+#include "server/status/inspection/subscriber_problems.h"
 #include "server/status/inspection/surveyed_nodes.h"
 
 namespace rasputin::server {
@@ -87,6 +88,7 @@ admin::v1::ListProblemsResponse ProblemFinder::List() {
   FindDoubledSenders(survey, &problems);
   FindBackupProblems(survey, &problems);
   FindLogProblems(survey, &problems);
+  FindSubscriberProblems(survey, &problems);
   FindClientProblems(survey, &problems);
   JoinProblemsOfSiblings(survey, &problems);
   std::stable_sort(problems.begin(), problems.end(), [](const auto& one, const auto& other) {

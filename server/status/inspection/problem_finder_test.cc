@@ -10,6 +10,7 @@
 
 #include "server/front/ports/value_sketch.h"
 #include "server/status/inspection/collection_problems.h"
+#include "server/status/inspection/subscriber_problems.h"
 #include "server/status/inspection/testing/test_survey.h"
 
 namespace rasputin::server {
@@ -196,6 +197,24 @@ TEST_F(ProblemFinderTest, CountsABackupOnceAndKeepsItsNameOutOfTheText) {
   Store(1)->mutable_troubled_backups(0)->set_problem("the disk is full");
   EXPECT_THAT(Ids(), ElementsAre("backup-failing", "backup-overdue"));
   EXPECT_EQ(Text(), "1 backup is failing.");
+}
+
+TEST_F(ProblemFinderTest, TellsASubscriberNearTheEndOfItsHistoryFromOneBeyondIt) {
+  inspection::v1::SubscriberLag lag;
+  lag.set_name("mailer");
+  lag.set_retention_ms(10'000);
+  lag.set_lag_ms(7'999);
+  EXPECT_FALSE(IsSubscriberLate(lag));
+  lag.set_orphaned(true);
+  EXPECT_TRUE(IsSubscriberLate(lag));
+  lag.set_orphaned(false);
+  lag.set_lag_ms(8'000);
+  EXPECT_TRUE(IsSubscriberLate(lag));
+  for (const uint64_t id : {1, 2}) *Store(id)->add_late_subscribers() = lag;
+  EXPECT_THAT(Ids(), ElementsAre("subscriber-behind"));
+  EXPECT_EQ(Text(), "1 named subscriber has used 80% of the time for which history is kept.");
+  for (const uint64_t id : {1, 2}) Store(id)->mutable_late_subscribers(0)->set_lag_ms(10'000);
+  EXPECT_EQ(Text(), "1 named subscriber has fallen out of the history that is kept.");
 }
 
 TEST_F(ProblemFinderTest, ALostRangeIsReportedFromTheRecoveryUntilItsCollectionIsSetAside) {

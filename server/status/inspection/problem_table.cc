@@ -396,6 +396,17 @@ constexpr ProblemKind kProblemTable[] = {
          "different keys, or append them with the option `spread`. If one partition is meant, "
          "raise the limit with `rasputin collection update NAME` and --retention-bytes. This "
          "report goes an hour after the last such trim.")}},
+    {"subscriber-behind",
+     ProblemKind::kWarning,
+     "A named subscriber has lost the history that it needs, or soon will.",
+     {AdviceInCase("near", "Its position has used 80% of the collection's --history.",
+                   "Start its program, make that faster, or raise --history with `rasputin "
+                   "collection update NAME`. If nobody needs the subscriber, remove it."),
+      AdviceInCase("gone", "Its position is older than that, or its collection is gone.",
+                   "Unless its program still runs and catches up, remove it with `rasputin "
+                   "subscriber remove NAME --collection COLLECTION`. Add `--user USER` for that of "
+                   "another user, or `--user -` for one without a user. If it is still needed, "
+                   "create it anew and let its program copy the keys again.")}},
     {"metrics-refused",
      ProblemKind::kWarning,
      "A node has refused values that were sent to a collection of time series.",

@@ -8,8 +8,11 @@
 #include "absl/cleanup/cleanup.h"
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
+#include "range/types/formats.h"
 #include "server/front/calls/collection_checks.h"
+#include "server/front/directory/cluster_version.h"
 #include "server/front/directory/meta_client.h"
+#include "server/front/ports/feed_position.h"
 #include "server/front/ports/history_name.h"
 #include "server/front/ports/keyspace_rows.h"
 
@@ -41,21 +44,44 @@ absl::Status CheckWatchBounds(const change::v1::WatchRequest& request, uint64_t 
   return CheckChangeBounds(request.key(), request.end(), limit);
 }
 
+// Returns where the client wants to begin. The version is 0 for "now".
+absl::StatusOr<FeedPosition> RequestedPosition(const change::v1::SubscribeRequest& request) {
+  if (!request.name().empty() && (request.after() != 0 || !request.history().empty())) {
+    return absl::InvalidArgumentError(
+        "a named subscriber goes on at its stored position: give `name` without `after` and "
+        "`history`");
+  }
+  if (!request.position().empty()) {
+    if (request.after() == 0 && request.history().empty())
+      return FeedPosition::Parse(request.position());
+    return absl::InvalidArgumentError("give `position` without `after` and `history`");
+  }
+  absl::StatusOr<HistoryName> name = HistoryName::Parse(request.history());
+  if (!name.ok()) return name.status();
+  name->version = request.after();
+  return FeedPosition{*name};
+}
+
 }  // namespace
 
 ChangeCalls::ChangeCalls(PartList* parts, const FrontOptions* options, StorePort* store,
                          FrontCounters* counters, api::Router* router, Dispatcher* dispatcher,
                          MetaClient* meta, CallTable* calls, ProtectedTimestamps* protections,
-                         RealTimeOrder* order)
+                         RealTimeOrder* order, ClusterVersion* version, Positions* positions,
+                         NamedSubscribers* named)
     : FrontPart(parts),
       options_(options),
       router_(router),
       meta_(meta),
       calls_(calls),
       protections_(protections),
+      version_(version),
+      positions_(positions),
+      named_(named),
       subscriptions_(
           ChangeContext(options, store, counters, router, parts->scheduler, dispatcher, protections,
                         order),
+          positions,
           [this](CallId id, absl::Cord page) { return calls_->Page(id, std::move(page)); },
           [this](CallId id, const RangeAnswer& failure) {
             calls_->Finish(id, ToCallResult(failure, *router_));
@@ -78,30 +104,43 @@ Task<CallResult> ChangeCalls::BeginSubscription(CallId id, change::v1::Subscribe
                                                 Instant deadline) {
   absl::Status valid =
       CheckChangeBounds(request.start(), request.end(), options_->limits.key_bytes_max);
-  const absl::StatusOr<HistoryName> origin = HistoryName::Parse(request.history());
-  valid.Update(origin.status());
+  const absl::StatusOr<FeedPosition> from = RequestedPosition(request);
+  valid.Update(from.status());
   if (!valid.ok()) co_return RefuseInvalid(valid);
   // The other cluster may lack the collection, which must not look like a drop.
-  if (const auto why = origin->WhyForeignTo(protections_->NameOf(0)))
-    co_return RefuseOtherHistory(*why);
+  RangeAnswer answer = positions_->CheckCluster(from->history);
+  if (!answer.ok()) co_return ToCallResult(answer, *router_);
   const auto collection = co_await FindCollection(id, request.collection(), deadline);
   if (!collection.ok()) co_return collection.refusal;
-  const HistoryName present = protections_->NameOf(collection->id());
-  if (const auto why = origin->WhyForeignTo(present)) co_return RefuseOtherHistory(*why);
-
+  if (request.previous() && collection->type() != type::v1::COLLECTION_TYPE_KV) {
+    co_return RefuseInvalid(absl::InvalidArgumentError(
+        "only a collection of the type kv has `previous`: leave it out"));
+  }
+  const Instant soon = std::min(deadline, now().boot + options_->subscriptions.unavailable_after);
+  answer = co_await positions_->Check(from->history, request.collection(), collection->id(), soon);
+  if (answer.ok() && request.previous())
+    answer = co_await version_->Require(range::kChangeIndexVersion, soon);
   Subscriptions::Request wanted;
+  wanted.from = *from;
+  wanted.from.claim = 0;  // [T-125] Other streams, which may have other keys, cannot acknowledge.
+  const bool is_named = !request.name().empty();
+  if (answer.ok() && is_named) {
+    const auto admitted = co_await named_->Admit(id, request, *collection, *from, soon);
+    answer = admitted;
+    wanted.from = *admitted;
+  }
   wanted.interval = IntervalOf(*collection, request.start(), request.end());
   wanted.also_held = JournalIntervalOf(*collection);
-  wanted.after = request.after();
   wanted.by_key = request.by_key();
-  wanted.keys_only = request.keys_only();
+  wanted.parts = {request.keys_only(), request.previous()};
   wanted.late_samples = request.late_samples();
   wanted.hides_baselines =
       collection->type() == type::v1::COLLECTION_TYPE_LOG && !request.baselines();
   wanted.retention_ms = collection->options().history_retention_ms();
-  wanted.history = present.ToString();
-  RangeAnswer answer = co_await CheckPosition(wanted.interval, wanted.after, deadline);
+  if (answer.ok())
+    answer = co_await CheckPosition(wanted.interval, wanted.from.history.version, deadline);
   if (answer.ok()) answer = co_await subscriptions_.Add(id, std::move(wanted), deadline);
+  if (is_named) NamedSubscribers::AdviseIfGone(&answer);
   co_return ToCallResult(answer, *router_);
 }
 
@@ -129,7 +168,7 @@ Task<RefusalOr<ChangeCalls::WatchTarget>> ChangeCalls::FindTarget(CallId id,
   if (!collection.ok()) co_return collection.refusal;
   WatchTarget target;
   target.interval = IntervalOf(*collection, request.key(), request.end());
-  target.is_foreign = origin->WhyForeignTo(protections_->NameOf(collection->id())).has_value();
+  target.is_foreign = origin->IsForeignTo(protections_->NameOf(collection->id()));
   if (target.is_foreign) co_return target;
   const RangeAnswer reached = co_await CheckPosition(target.interval, request.after(), deadline);
   if (!reached.ok()) co_return ToCallResult(reached, *router_);

@@ -14,7 +14,9 @@
 #include "server/front/calls/call_table.h"
 #include "server/front/changes/subscriptions.h"
 #include "server/front/changes/watches.h"
+#include "server/front/history/positions.h"
 #include "server/front/routing/front_part.h"
+#include "server/front/services/changes/named_subscribers.h"
 
 namespace rasputin::server {
 
@@ -23,7 +25,8 @@ class ChangeCalls : public FrontPart {
   ChangeCalls(PartList* parts, const FrontOptions* options, StorePort* store,
               FrontCounters* counters, api::Router* router, Dispatcher* dispatcher,
               MetaClient* meta, CallTable* calls, ProtectedTimestamps* protections,
-              RealTimeOrder* order);
+              RealTimeOrder* order, ClusterVersion* version, Positions* positions,
+              NamedSubscribers* named);
 
   // The call's deadline limits only the time until the first response.
   Task<CallResult> Subscribe(OpenCall call, change::v1::SubscribeRequest request);
@@ -57,6 +60,9 @@ class ChangeCalls : public FrontPart {
   MetaClient* const meta_;
   CallTable* const calls_;
   ProtectedTimestamps* const protections_;
+  ClusterVersion* const version_;
+  Positions* const positions_;
+  NamedSubscribers* const named_;
   Subscriptions subscriptions_;
   Watches watches_;
 };
