@@ -19,6 +19,7 @@
 #include "kv/engine/state_hash.h"
 #include "kv/engine/testing/memory_engine.h"
 #include "kv/format/key.h"
+#include "kv/history/change_index.h"
 #include "kv/history/change_sink.h"
 #include "kv/history/close.h"
 #include "kv/history/garbage_pass.h"
@@ -117,12 +118,14 @@ class Bench : private ChangeSink {
     close.mutable_hold()->set_from(from);
     close.mutable_hold()->set_duration_ms(ms);
     close.mutable_hold()->set_sequence(sequence);
+    close.set_indexes(indexes);
     range.holds[holder] = {from == 0 ? range.floor : from, now + 1 + ms * kMs};
     Close(range, Encode(close));
   }
   void Retain(Range& range, uint64_t ms) {
     CloseCommand close;
     close.mutable_retention()->set_duration_ms(range.retention_ms = ms);
+    close.set_indexes(indexes);
     Close(range, Encode(close));
   }
   void Close(Range& range, absl::Cord body) {
@@ -163,6 +166,39 @@ class Bench : private ChangeSink {
     return count;
   }
 
+  // Works like a leader with subscribers [T-123], and returns the number of slices that it has
+  // read.
+  int DeleteExpired(Range& range, uint64_t queue_bytes) {
+    const uint64_t clock = now;
+    SizeExpiryQueue(Scope(range), queue_bytes);
+    if (!IsSweepDue(Scope(range), clock)) return 0;
+    Close(range, {});
+    GarbagePass pass;
+    for (int slices = 0;;) {
+      GarbagePass::Slice slice = GarbagePass::TakeExpired(Scope(range), clock);
+      if (slice.rows == 0) {
+        Commit();
+        slice = pass.Next(Scope(range), *engine, 1000).value();
+        if (pass.done()) return slices;
+        ++slices;
+      }
+      if (!slice.command.empty()) Close(range, slice.command);
+    }
+  }
+  // Returns the versions and keys in the range's change index.
+  std::set<Changes::key_type> Indexed(const Range& range) const {
+    std::set<Changes::key_type> all;
+    const auto add_row = [&all](absl::string_view key, absl::string_view value) {
+      const auto add = [&](absl::string_view user_key) {
+        EXPECT_TRUE(all.emplace(VersionOfIndexRow(key), std::string(user_key)).second);
+      };
+      EXPECT_TRUE(ForEachIndexedKey(key, value, add).ok());
+    };
+    const KeySpan span = ChangeIndexSpan(range.id, 0, ~uint64_t{0});
+    EXPECT_TRUE(batch.ForEach(span.begin, span.end, add_row).ok());
+    return all;
+  }
+
   Outcome Page(const RangeScope& scope, const v1::ScanRequest& scan, uint64_t passes) {
     Commit();
     return ScanPage(scope, scope.start, scope.end, Encode(scan), *engine, passes,
@@ -180,10 +216,12 @@ class Bench : private ChangeSink {
   IndexedBatch batch;
   LockTable locks;
   uint64_t now = kFirstVersion;
+  bool indexes = false;  // The cluster version allows a change index.
   std::multimap<Changes::key_type, std::string> reported;
 
  private:
-  void OnChange(absl::string_view key, const RowView& row, bool deleted) override {
+  void OnChange(absl::string_view key, const RowView& row, bool deleted,
+                absl::string_view /*before*/) override {
     reported.insert({{row.version, std::string(key)}, deleted ? "" : Text(row, row.payload)});
   }
 };
@@ -194,10 +232,14 @@ class Trial : private Bench {
   Trial(uint64_t seed, Engine* engine, std::set<std::string>* seen)
       : Bench(engine), random_(seed), seen_(seen) {}
 
-  void Play(int steps) {
+  // The cluster is upgraded at the step `indexes_from`.
+  void Play(int steps, int indexes_from) {
     for (int step = 0; step < steps && !testing::Test::HasFailure(); ++step) {
       SCOPED_TRACE(step);
+      indexes = step >= indexes_from;
+      const std::map<std::string, std::string> before = Rows(kDataSpace);
       Step();
+      NoteExpiries(before);
       for (Range& range : ranges_) ASSERT_EQ(HorizonOf(Scope(range)), range.horizon);
     }
   }
@@ -236,6 +278,23 @@ class Trial : private Bench {
   void ModelDelete(const std::string& key, uint64_t version) {
     writes_[key].erase(version);
     if (!At(key, version).empty()) writes_[key][version] = {};
+  }
+
+  // [T-123] A row that has gone without a deletion must have expired, and that may be a change.
+  void NoteExpiries(const std::map<std::string, std::string>& before) {
+    const std::map<std::string, std::string> after = Rows(kDataSpace);
+    for (const Range& range : ranges_) {
+      for (const std::string& key : keys_) {
+        const std::string row = DataKey(kCollection, key);
+        if (!range.Has(key) || before.count(row) == 0 || after.count(row) != 0) continue;
+        if (writes_[key].rbegin()->second.text.empty()) continue;
+        EXPECT_EQ(At(key, now), "");
+        if (!range.window.Indexes(now)) continue;
+        EXPECT_EQ(locks.BlocksRead(key), nullptr);
+        writes_[key][now] = {};
+        seen_->insert("logged expiry");
+      }
+    }
   }
 
   void Step() {
@@ -393,7 +452,7 @@ class Trial : private Bench {
     right.horizon = left->horizon;
     right.retention_ms = left->retention_ms;
     right.holds = left->holds;
-    left->window.Split(right.id, &batch);
+    left->window.Split(right.id, now, &batch);
     GiveUpPass(*left);
     Reload(right);
   }
@@ -534,6 +593,21 @@ class Trial : private Bench {
       if (deleted) add(until, key, "", &stored);
     }
     EXPECT_EQ(stored, expected);
+    CheckIndex(range, expected);
+  }
+
+  void CheckIndex(const Range& range, const Changes& changes) {
+    if (range.window.indexed_since() == 0) return;
+    const uint64_t after = std::max(range.window.indexed_since(), range.horizon);
+    std::set<Changes::key_type> expected;
+    for (const auto& [id, text] : changes) {
+      if (id.first > after) expected.insert(id);
+    }
+    std::set<Changes::key_type> listed = Indexed(range);
+    std::erase_if(listed,
+                  [&](const auto& id) { return id.first <= after || !range.Has(id.second); });
+    EXPECT_EQ(listed, expected);
+    if (!listed.empty()) seen_->insert("index");
   }
 
   const std::vector<std::string> keys_ = {{"\0", 1}, "a", {"a\0", 2}, {"a\0\1", 3},
@@ -558,11 +632,12 @@ TEST(History, AgreesWithAModelAndLeavesNoGarbage) {
     const std::unique_ptr<Engine> engine =
         seed % 50 == 0 ? OpenRocks(absl::StrCat(seed)) : std::make_unique<MemoryEngine>();
     Trial trial(seed, engine.get(), &seen);
-    trial.Play(600);
+    trial.Play(600, /*indexes_from=*/static_cast<int>(seed % 3) * 300);
     trial.ExpectNoGarbageAfterRest();
   }
-  EXPECT_EQ(seen, (std::set<std::string>{"expired by the clock", "garbage", "old value", "resolve",
-                                         "resolve below", "unequal merge"}));
+  EXPECT_EQ(seen,
+            (std::set<std::string>{"expired by the clock", "garbage", "index", "logged expiry",
+                                   "old value", "resolve", "resolve below", "unequal merge"}));
 }
 
 TEST(History, OfAHotKeyCostsPagesAndPassesOnlyAFewSteps) {
@@ -621,6 +696,80 @@ TEST_F(OneRange, FewExpiredRowsAmongManyCauseFewPasses) {
   EXPECT_LE(passes, 6);
   EXPECT_EQ(bench_.Rows(kDataSpace).size(), 2000u);
   EXPECT_TRUE(range_.window.empty());
+}
+
+TEST_F(OneRange, ExpiriesComeSoonAndCostFewPassesThoughTheirQueueOverflows) {
+  for (int i = 0; i < 2000; ++i) bench_.Put(range_, absl::StrCat(i));
+  std::map<std::string, uint64_t> expires;
+  for (uint64_t i = 1000; i < 2000; ++i) {
+    const uint64_t life_ms = 10 + i * 7 % 1000 * 10;
+    bench_.Put(range_, absl::StrCat("e", i), life_ms);
+    expires[absl::StrCat("e", i)] = bench_.now + life_ms * kMs;
+  }
+  bench_.indexes = true;
+  bench_.Hold(range_, 1, 0, 60'000);
+  bench_.reported.clear();
+  int slices = 0;
+  for (int look = 0; look < 105; ++look) {
+    bench_.now += 100 * kMs;
+    slices += bench_.DeleteExpired(range_, /*queue_bytes=*/10'000);  // That is a tenth of them.
+  }
+  EXPECT_EQ(bench_.reported.size(), expires.size());
+  for (const auto& [id, text] : bench_.reported) {
+    EXPECT_GE(id.first, expires.at(id.second));
+    EXPECT_LE(id.first, expires.at(id.second) + 101 * kMs);
+  }
+  EXPECT_EQ(bench_.Rows(kDataSpace).size(), 2000u);
+  EXPECT_LE(slices, 60);
+}
+
+TEST_F(OneRange, AnExpiryWaitsForALockAndSparesAKeyThatWasSetAgain) {
+  bench_.indexes = true;
+  bench_.Hold(range_, 1, 0, 60'000);
+  for (const char* key : {"aborted", "committed", "renewed"}) bench_.Put(range_, key, 100);
+  bench_.DeleteExpired(range_, 1 << 20);
+  const uint64_t vote = ++bench_.now;
+  for (const char* key : {"aborted", "committed"}) {
+    Lock lock;
+    lock.kind = LockKind::kWrite;
+    lock.attempt = {1, 1};
+    lock.version = vote;
+    lock.key = lock.row_key = key;
+    bench_.locks.Add(std::move(lock));
+  }
+  const absl::Cord found =
+      GarbagePass::TakeExpired(bench_.Scope(range_), bench_.now += 200 * kMs).command;
+  bench_.Put(range_, "renewed", 60'000);
+  bench_.reported.clear();
+  bench_.Close(range_, found);
+  EXPECT_TRUE(bench_.reported.empty());
+
+  bench_.locks.Take({1, 1});
+  ASSERT_TRUE(RowWriter(bench_.Scope(range_), ++bench_.now, &bench_.batch)
+                  .Put("committed", {vote}, "v")
+                  .ok());
+  bench_.reported.clear();
+  bench_.now += kMs;
+  bench_.DeleteExpired(range_, 1 << 20);
+  ASSERT_EQ(bench_.reported.size(), 1u);
+  EXPECT_EQ(bench_.reported.begin()->first.second, "aborted");
+  EXPECT_EQ(bench_.Rows(kDataSpace).size(), 2u);
+}
+
+TEST_F(OneRange, TheIndexOfEndlessInsertionsFollowsTheRetention) {
+  bench_.indexes = true;
+  bench_.Retain(range_, 60'000);
+  for (int second = 0; second < 900; ++second) {
+    bench_.now += 1000 * kMs;
+    bench_.Put(range_, absl::StrCat(second));
+    bench_.SweepIfDue(range_, 1000);
+    const size_t rows = bench_.Indexed(range_).size();
+    ASSERT_GE(rows, static_cast<size_t>(std::min(second, 59)));
+    ASSERT_LT(rows, 500u);
+  }
+  bench_.now += 70'000 * kMs;
+  bench_.SweepIfDue(range_, 1000);
+  EXPECT_TRUE(bench_.Indexed(range_).empty());
 }
 
 TEST_F(OneRange, ALateRequestDoesNotReleaseANewerHold) {

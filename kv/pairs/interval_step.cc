@@ -32,11 +32,16 @@ absl::string_view NearerEnd(absl::string_view one, absl::string_view other) {
   return one.empty() || other.empty() ? std::max(one, other) : std::min(one, other);
 }
 
+bool IsWellFormed(const storage::v1::IntervalStep& step, const RangeScope& scope) {
+  if (step.start() == step.end()) return true;
+  return !step.start().empty() && step.start() >= scope.start &&
+         (step.end().empty() || step.start() < step.end());
+}
+
 absl::StatusOr<DoomedRows> FindDoomedRows(const RangeScope& scope, uint64_t command_version,
                                           const storage::v1::IntervalStep& step,
                                           const IndexedBatch& rows) {
   DoomedRows doomed{{}, std::string(NearerEnd(step.end(), scope.end))};
-  if (!doomed.end.empty() && step.start() >= doomed.end) return DoomedRows{{}, step.start()};
   // The resolve of such a lock may yet write a row at or below the step's version.
   if (const Lock* lock = scope.locks == nullptr ? nullptr
                                                 : scope.locks->FirstWriteLock(
@@ -83,10 +88,12 @@ absl::StatusOr<Outcome> TakeIntervalStep(const RangeScope& scope, uint64_t comma
                                          IndexedBatch* edits) {
   if (std::optional<Outcome> refusal = RefuseVersionOfStep(scope, step.version()))
     return *std::move(refusal);
-  absl::StatusOr<DoomedRows> doomed = FindDoomedRows(scope, command_version, step, *edits);
-  if (!doomed.ok()) return doomed.status();
-  const bool is_here = scope.end.empty() || step.start() < scope.end;
-  if (is_here && !doomed->end.empty() && doomed->end == step.start()) return RefuseLocked();
+  absl::StatusOr<DoomedRows> doomed = DoomedRows{{}, step.start()};
+  if (step.start() != step.end() && (scope.end.empty() || step.start() < scope.end)) {
+    doomed = FindDoomedRows(scope, command_version, step, *edits);
+    if (!doomed.ok()) return doomed.status();
+    if (doomed->end == step.start()) return RefuseLocked();
+  }
   storage::v1::IntervalStepResult result;
   RowWriter writer(scope, command_version, edits);
   for (const std::string& key : doomed->keys) {
@@ -107,8 +114,7 @@ absl::StatusOr<Outcome> TakeIntervalStep(const RangeScope& scope, uint64_t comma
 absl::StatusOr<Outcome> ApplyIntervalStep(const RangeScope& scope, const Command& command,
                                           IndexedBatch* edits) {
   storage::v1::IntervalStep step;
-  if (!step.ParseFromString(std::string(command.body)) || step.start() < scope.start ||
-      (!step.end().empty() && step.start() >= step.end())) {
+  if (!step.ParseFromString(std::string(command.body)) || !IsWellFormed(step, scope)) {
     return Outcome{OutcomeCode::kInvalidArgument,
                    {},
                    "the step of a deletion is malformed, or begins before its range"};
@@ -120,7 +126,7 @@ absl::StatusOr<Outcome> ApplyIntervalStep(const RangeScope& scope, const Command
 
 std::optional<std::string> FirstKeyOfStep(const absl::Cord& body) {
   storage::v1::IntervalStep step;
-  if (!step.ParseFromString(std::string(body))) return std::nullopt;
+  if (!step.ParseFromString(std::string(body)) || step.start() == step.end()) return std::nullopt;
   return step.start();
 }
 

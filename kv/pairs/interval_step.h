@@ -2,7 +2,8 @@
 //
 // A step deletes the rows up to its version, from its first key on, until it meets a lock, a bound
 // or a limit. It crosses deleted entries without a limit, because replicas differ in those. So the
-// node chooses an end that a read has reached with bounded work. The function is deterministic.
+// node chooses keys that a read has crossed with bounded work. A step whose bounds are equal
+// deletes nothing, and only has its result remembered. The function is deterministic.
 
 #ifndef RASPUTIN_KV_PAIRS_INTERVAL_STEP_H_
 #define RASPUTIN_KV_PAIRS_INTERVAL_STEP_H_
@@ -32,7 +33,7 @@ inline constexpr uint64_t kStepKeptBytesMax = 8 << 20;  // These go to the histo
 absl::StatusOr<Outcome> ApplyIntervalStep(const RangeScope& scope, const Command& command,
                                           IndexedBatch* edits);
 
-// Returns the key at which a step may have to wait, or nullopt if the body is malformed.
+// Returns the key at which a step may have to wait, or nullopt if there is none.
 std::optional<std::string> FirstKeyOfStep(const absl::Cord& body);
 
 }  // namespace rasputin::kv

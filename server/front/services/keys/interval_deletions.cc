@@ -9,12 +9,10 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
-#include "api/route/full_key.h"
 #include "kv/format/fingerprint.h"
 #include "kv/format/key.h"
 #include "kv/format/wire.h"
 #include "kv/pairs/request_parser.h"
-#include "kv/pairs/scan_page.h"
 #include "range/types/formats.h"
 #include "server/front/calls/admin_message.h"
 #include "server/front/directory/meta_client.h"
@@ -202,33 +200,49 @@ Task<CallResult> IntervalDeletions::GoOn(Request request, Continuation from,
   co_return OkResult(response);
 }
 
-// Keys that a count finds without rows have no write lock either, or it would have waited. All
+// Keys that a scan finds without rows have no write lock either, or it would have waited. All
 // ranges are closed at the deletion's version, so nothing that is written there later is to go.
+// The step begins at the first row, because a scan may have skipped any number of deleted entries
+// before it that a command would have to cross.
 Task<AnswerOr<IntervalStep>> IntervalDeletions::PlanStep(CollectionInterval rest,
                                                          Instant deadline) {
   const Instant stops_at = now().boot + (deadline - now().boot) / 4;
-  kv::v1::ScanRequest count;
-  count.set_count_only(true);
-  count.set_start(rest.start);
-  count.set_end(rest.end);
-  for (int reads = 1;; ++reads) {
-    std::string body = count.SerializeAsString();
-    kv::AppendNumberField(kv::kWithoutWaitersField, 1, &body);
-    RangeCall read = ItemRead(kv::Operation::kScan, rest.collection, count.start(),
-                              absl::Cord(std::move(body)), deadline);
-    const RangeAnswer answer = co_await dispatcher_->Send(std::move(read));
-    if (!answer.ok()) co_return answer;
-    const absl::StatusOr<kv::ScanPageSummary> page = kv::SummarizeScanPage(answer.response.body);
-    if (!page.ok())
-      co_return RefusedAnswer(range::Outcome::kDataLoss, std::string(page.status().message()));
-    if (page->rows > 0 || !page->more || reads == kEmptyReadsMax || now().boot >= stops_at) {
-      IntervalStep step;
-      step.set_start(count.start());
-      step.set_end(page->more ? page->resume_key : rest.end);
+  kv::v1::ScanRequest scan;
+  scan.set_start(rest.start);
+  scan.set_end(rest.end);
+  scan.set_keys_only(true);
+  scan.set_limit(1);
+  IntervalStep step;
+  for (int reads = 1; step.start().empty(); ++reads) {
+    const auto page = co_await ReadPage(rest.collection, scan, deadline);
+    if (!page.ok()) co_return page;
+    if (!page->rows().empty()) {
+      step.set_start(page->rows(0).key());
+    } else if (!page->more() || reads == kEmptyReadsMax || now().boot >= stops_at) {
+      step.set_start(page->more() ? page->resume_key() : rest.end);
+      step.set_end(step.start());
       co_return step;
     }
-    count.set_start(page->resume_key);
+    scan.set_start(page->resume_key());
   }
+  scan.set_start(step.start());
+  scan.clear_limit();
+  scan.set_count_only(true);
+  const auto counted = co_await ReadPage(rest.collection, scan, deadline);
+  if (!counted.ok()) co_return counted;
+  step.set_end(counted->more() ? counted->resume_key() : rest.end);
+  co_return step;
+}
+
+Task<AnswerOr<kv::v1::ScanResponse>> IntervalDeletions::ReadPage(uint64_t collection,
+                                                                 kv::v1::ScanRequest scan,
+                                                                 Instant deadline) {
+  std::string body = scan.SerializeAsString();
+  kv::AppendNumberField(kv::kWithoutWaitersField, 1, &body);
+  RangeCall read = ItemRead(kv::Operation::kScan, collection, scan.start(),
+                            absl::Cord(std::move(body)), deadline);
+  RangeAnswer answer = co_await dispatcher_->Send(std::move(read));
+  co_return DecodeAnswer<kv::v1::ScanResponse>(std::move(answer));
 }
 
 }  // namespace rasputin::server

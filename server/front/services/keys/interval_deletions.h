@@ -56,6 +56,8 @@ class IntervalDeletions : public FrontPart {
   Task<AnswerOr<uint64_t>> FixVersion(CollectionInterval interval, Instant deadline);
   // Returns the next keys of `rest` that may have rows, as far as one step can cross them.
   Task<AnswerOr<storage::v1::IntervalStep>> PlanStep(CollectionInterval rest, Instant deadline);
+  Task<AnswerOr<kv::v1::ScanResponse>> ReadPage(uint64_t collection, kv::v1::ScanRequest scan,
+                                                Instant deadline);
 
   const FrontOptions* const options_;
   StorePort* const store_;
