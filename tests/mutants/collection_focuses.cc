@@ -258,6 +258,18 @@ void Tenants(ClusterOptions* cluster, sim::collections::LoadOptions* load, Fault
   plan->splits = plan->transfers = true;
 }
 
+// Deletions take short steps among the locks of commits, over ranges whose clocks differ.
+void IntervalSteps(ClusterOptions* cluster, sim::collections::LoadOptions* load, FaultPlan* plan) {
+  Only("intervals", cluster, load, plan);
+  cluster->link.delay_min = 2 * kMillisecond;
+  cluster->store.scan_passes_max = 1;
+  load->settings = {{"intervals.commits", 6}, {"intervals.deletions", 2}};
+  load->clients = 3;
+  load->repeated = load->snapshots = 0.5;
+  load->clock_offset_max = 100 * kMillisecond;
+  plan->splits = plan->transfers = true;
+}
+
 // Sets stand behind splits that wait for a distant quorum.
 void EarlySplits(ClusterOptions* cluster, sim::collections::LoadOptions* load, FaultPlan* plan) {
   Only("async", cluster, load, plan);
@@ -368,6 +380,7 @@ constexpr CollectionFocus kCollectionFocuses[] = {
     {"sample-replays", SampleReplays},
     {"sample-erasures", SampleErasures},
     {"tenants", Tenants},
+    {"intervals", IntervalSteps},
     {"early-splits", EarlySplits},
     {"early-losses", LeaderOnlyLosses},
     {"early-crashes", EarlyCrashes},

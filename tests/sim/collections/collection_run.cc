@@ -19,6 +19,7 @@
 #include "tests/sim/cluster_report.h"
 #include "tests/sim/collections/async_workload.h"
 #include "tests/sim/collections/blob_workload.h"
+#include "tests/sim/collections/interval_workload.h"
 #include "tests/sim/collections/keyspace_users_workload.h"
 #include "tests/sim/collections/keyspace_workload.h"
 #include "tests/sim/collections/log_workload.h"
@@ -51,6 +52,7 @@ std::vector<WorkloadKind> Kinds(bool keyspaces) {
   kinds.push_back(SendersWorkload());
   kinds.push_back(TenantsWorkload());
   kinds.push_back(SamplesWorkload());
+  kinds.push_back(IntervalWorkload());
   return kinds;
 }
 
