@@ -91,6 +91,12 @@ std::string Arguments::IdempotencyKey(const char* key) {
   return Text(rasputin_text(key), "the idempotency key");
 }
 
+std::string Arguments::OptionalText(const char* text, const char* name) {
+  if (text == nullptr) return "";
+  if (*text == '\0') Refuse(absl::StrCat(name, " is empty; leave it out until you have one"));
+  return Text(rasputin_text(text), name);
+}
+
 void Arguments::CopyPairs(const rasputin_pair* pairs, size_t count, const char* name,
                           Labels* copy) {
   for (const rasputin_pair& pair : Items(pairs, count, name)) {

@@ -84,6 +84,8 @@ class Arguments {
   std::string Collection(const char* name);
   // Returns "" for null. An empty key is refused, because it would not protect the call.
   std::string IdempotencyKey(const char* key);
+  // Returns "" for null. An empty text is refused, because it would silently count as none.
+  std::string OptionalText(const char* text, const char* name);
   void CopyPairs(const rasputin_pair* pairs, size_t count, const char* name, Labels* copy);
   // Returns the start and the end. The end is empty if there is none.
   std::pair<std::string, std::string> Bounds(const rasputin_interval& keys);

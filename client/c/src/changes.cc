@@ -1,4 +1,4 @@
-// Implements rasputin/changes.h: subscriptions, watches and the wait for a change.
+// Implements rasputin/changes.h: subscriptions, subscribers, watches and the wait for a change.
 //
 // The C++ client resumes them at other nodes.
 
@@ -9,6 +9,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/types/span.h"
 #include "client/c/src/call.h"
 #include "client/c/src/cursor.h"
 #include "client/c/src/key_messages.h"
@@ -18,6 +19,8 @@
 struct rasputin_subscription
     : rasputin::client::c::Cursor<rasputin::change::v1::SubscribeResponse, rasputin_change_batch> {
   using Cursor::Cursor;
+
+  std::shared_ptr<rasputin::client::Subscription> batches;
 };
 
 struct rasputin_watch
@@ -28,17 +31,44 @@ struct rasputin_watch
 namespace rasputin::client::c {
 namespace {
 
-rasputin_change ChangeOf(const change::v1::Change& change, bool keys_only) {
-  const bool has_value = !keys_only && !change.deleted();
-  return {{ViewOf(change.key()),
-           has_value ? ViewOf(change.value()) : rasputin_bytes{},
-           change.version(),
-           change.expires(),
-           change.lease_id(),
-           {}},
-          change.deleted(),
-          ViewOf(change.position()),
+using HeldSubscriber = Held<rasputin_subscriber, change::v1::Subscriber>;
+using HeldSubscribers = Held<rasputin_subscriber_list, change::v1::ListSubscribersResponse>;
+
+// `State` is a change, or what that has replaced.
+template <typename State>
+rasputin_entry ViewOfState(const std::string& key, const State& state, bool has_value) {
+  return {ViewOf(key),      has_value ? ViewOf(state.value()) : rasputin_bytes{},
+          state.version(),  state.expires(),
+          state.lease_id(), {}};
+}
+
+rasputin_change ChangeOf(const change::v1::Change& change, bool keys_only, Lists* lists) {
+  rasputin_change view = {ViewOfState(change.key(), change, !keys_only && !change.deleted()),
+                          change.deleted(),
+                          change.expired(),
+                          ViewOf(change.position()),
+                          change.transaction(),
+                          nullptr};
+  size_t count = 0;
+  lists->Add(
+      absl::MakeSpan(&change.previous(), change.has_previous() ? 1 : 0), &view.previous, &count,
+      [&](const change::v1::Previous& one) { return ViewOfState(change.key(), one, !keys_only); });
+  return view;
+}
+
+rasputin_subscriber ViewOfSubscriber(const change::v1::Subscriber& in) {
+  return {in.name().c_str(),
+          in.user().c_str(),
+          ViewOf(in.start()),
+          ViewOf(in.end()),
+          in.complete_to(),
+          in.lag_ms(),
           {}};
+}
+
+std::string SubscriberName(const char* name, Arguments* arguments) {
+  arguments->NotNull(name, "the name of the subscriber");
+  return arguments->OptionalText(name, "the name of the subscriber");
 }
 
 rasputin_error* WaitForChange(Call* call, change::v1::WatchRequest request, int64_t wait_ms,
@@ -68,7 +98,10 @@ rasputin_error* rasputin_subscription_open(rasputin_client* client, rasputin_int
   change::v1::SubscribeRequest request;
   request.set_collection(call.Collection(given.collection));
   std::tie(*request.mutable_start(), *request.mutable_end()) = call.Bounds(keys);
-  request.set_after(given.after);
+  request.set_after(given.after_version);
+  request.set_position(call.OptionalText(given.after_position, "the position"));
+  request.set_name(call.OptionalText(given.name, "the name of the subscriber"));
+  request.set_previous(given.previous != 0);
   request.set_by_key(given.by_key);
   request.set_keys_only(given.keys_only);
   if (rasputin_error* error = call.Begin()) return error;
@@ -77,11 +110,14 @@ rasputin_error* rasputin_subscription_open(rasputin_client* client, rasputin_int
                                                     std::vector<rasputin_change_batch>* batches) {
     rasputin_change_batch& batch = batches->emplace_back();
     batch.complete_to = response.complete_to();
-    lists->Add(response.changes(), &batch.changes, &batch.count,
-               [&](const change::v1::Change& change) { return ChangeOf(change, keys_only); });
+    batch.position = response.position().c_str();
+    lists->Add(
+        response.changes(), &batch.changes, &batch.count,
+        [&](const change::v1::Change& change) { return ChangeOf(change, keys_only, lists); });
   };
-  cursor->Start(call.keys().OpenSubscription(std::move(request)), unpack);
-  if (given.after == 0) {
+  cursor->batches = call.keys().OpenSubscription(std::move(request));
+  cursor->Start(cursor->batches, unpack);
+  if (given.after_version == 0 && given.after_position == nullptr) {
     if (rasputin_error* error = cursor->Turn()) return error;
   }
   *subscription = cursor.release();
@@ -93,8 +129,76 @@ rasputin_error* rasputin_subscription_next(rasputin_subscription* subscription,
   return rasputin_subscription::Next(subscription, batch);
 }
 
+rasputin_error* rasputin_subscription_acknowledge(rasputin_subscription* subscription) noexcept {
+  Arguments arguments;
+  arguments.NotNull(subscription, "the subscription");
+  if (!arguments.status().ok()) return NewError(arguments.status());
+  if (rasputin_error* error = subscription->call.Interruption()) return error;
+  return subscription->call.End(subscription->batches->Acknowledge(), Effect::kWrites);
+}
+
 void rasputin_subscription_free(rasputin_subscription* subscription) noexcept {
   FreeHandle(subscription);
+}
+
+rasputin_error* rasputin_subscriber_create(rasputin_client* client, const char* name,
+                                           rasputin_interval keys,
+                                           const rasputin_subscriber_options* options,
+                                           rasputin_subscriber** subscriber) noexcept {
+  Call call(client, options);
+  call.Clear(subscriber);
+  const rasputin_subscriber_options& given = call.Options(options);
+  change::v1::CreateSubscriberRequest request;
+  request.set_collection(call.Collection(given.collection));
+  request.set_name(SubscriberName(name, &call));
+  std::tie(*request.mutable_start(), *request.mutable_end()) = call.Bounds(keys);
+  request.set_position(call.OptionalText(given.after_position, "the position"));
+  if (rasputin_error* error = call.Begin()) return error;
+  absl::StatusOr<change::v1::Subscriber> made = call.keys().CreateSubscriber(std::move(request));
+  if (made.ok() && subscriber != nullptr) {
+    auto* const held = new HeldSubscriber(*std::move(made));
+    *subscriber = held;
+    **subscriber = ViewOfSubscriber(held->message);
+    return nullptr;
+  }
+  return call.End(made.status(), Effect::kWrites);
+}
+
+void rasputin_subscriber_free(rasputin_subscriber* subscriber) noexcept {
+  HeldSubscriber::Free(subscriber);
+}
+
+rasputin_error* rasputin_subscribers(rasputin_client* client, const char* collection,
+                                     const rasputin_call_options* options,
+                                     rasputin_subscriber_list** list) noexcept {
+  Call call(client, options);
+  call.Out(list, "the place for the list");
+  const std::string name = call.Collection(collection);
+  if (rasputin_error* error = call.Begin()) return error;
+  absl::StatusOr<change::v1::ListSubscribersResponse> found = call.keys().ListSubscribers(name);
+  if (!found.ok()) return call.End(found.status());
+  auto* const held = new HeldSubscribers(*std::move(found));
+  held->lists.Add(held->message.subscribers(), &held->subscribers, &held->count, ViewOfSubscriber);
+  *list = held;
+  return nullptr;
+}
+
+void rasputin_subscriber_list_free(rasputin_subscriber_list* list) noexcept {
+  HeldSubscribers::Free(list);
+}
+
+rasputin_error* rasputin_subscriber_remove(rasputin_client* client, const char* collection,
+                                           const char* name, const rasputin_call_options* options,
+                                           bool* found) noexcept {
+  Call call(client, options);
+  call.Clear(found);
+  change::v1::RemoveSubscriberRequest request;
+  request.set_collection(call.Collection(collection));
+  request.set_name(SubscriberName(name, &call));
+  if (rasputin_error* error = call.Begin()) return error;
+  const absl::StatusOr<bool> existed = call.keys().RemoveSubscriber(std::move(request));
+  if (existed.ok() && found != nullptr) *found = *existed;
+  return call.End(existed.status(), Effect::kWrites);
 }
 
 rasputin_error* rasputin_watch_open(rasputin_client* client, const char* collection,

@@ -69,6 +69,10 @@ class Cursor {
     return cursor->call.End(*cursor->end_);
   }
 
+  const Page& page() const { return page_; }
+  // Returns the item of the page that was handed out last, or null.
+  const Item* last() const { return next_ == 0 ? nullptr : &items_[next_ - 1]; }
+
   // It comes first, because the reader must end before its cancellation.
   Call call;
 

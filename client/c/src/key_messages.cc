@@ -26,6 +26,7 @@ void FillCas(rasputin_bytes key, rasputin_bytes value, const rasputin_condition&
   cas->set_key(arguments->Key(key));
   cas->set_value(arguments->Value(value));
   cas->set_expires_after_ms(arguments->NotNegative(options.expires_after_ms, "the expiry"));
+  cas->set_keep_expiry(options.keep_expiry != 0);
   if (arguments->KindOf(condition) == RASPUTIN_IF_VALUE) {
     cas->set_expected_value(arguments->Value(condition.value));
   } else if (condition.kind == RASPUTIN_IF_VERSION) {
@@ -55,8 +56,6 @@ void RefuseIgnoredFields(const rasputin_operation& operation, Arguments* argumen
                      "only a set and a compare-and-set take a value");
   arguments->Require(operation.amount == 0 || operation.kind == RASPUTIN_ADD,
                      "only an add takes an amount");
-  arguments->Require(operation.keep_expiry == 0 || operation.kind == RASPUTIN_SET,
-                     "only a set in a commit takes `keep_expiry`; leave it out");
 }
 
 template <typename Response>
@@ -103,7 +102,6 @@ kv::v1::CasRequest CasRequestOf(rasputin_bytes key, rasputin_bytes value,
   request.set_collection(arguments->Collection(options.collection));
   FillCas(key, value, condition, options, arguments, &request);
   request.set_lease_id(arguments->IfPresent(options.lease, "the lease"));
-  request.set_keep_expiry(options.keep_expiry != 0);
   request.set_idempotency_key(arguments->IdempotencyKey(options.idempotency_key));
   return request;
 }

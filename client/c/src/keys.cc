@@ -155,8 +155,6 @@ rasputin_error* rasputin_batch(rasputin_client* client, const rasputin_operation
        call.Items(operations, count, "the batch", ClientLimits().batch_operations_max)) {
     call.Require(call.Collection(operation.collection).empty(),
                  "the collection of a batch belongs into its options");
-    call.Require(operation.keep_expiry == 0,
-                 "a batch takes no `keep_expiry`; use single calls or a commit");
     *request.add_operations() = BatchOperationOf(operation, &call);
     effect = std::max(effect, EffectOf(operation));
   }

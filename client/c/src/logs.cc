@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/strings/str_split.h"
 #include "client/c/src/call.h"
 #include "client/c/src/cursor.h"
 #include "client/c/src/log_positions.h"
@@ -16,6 +17,8 @@
 struct rasputin_log_reader
     : rasputin::client::c::Cursor<rasputin::log::v1::ReadResponse, rasputin_record> {
   using Cursor::Cursor;
+
+  std::string position;  // It has been lent to the program.
 };
 
 struct rasputin_stream_list
@@ -50,6 +53,10 @@ log::v1::ReadRequest ReadRequestOf(const rasputin_stream& stream,
     request.set_from_group(arguments->Text(options.from_group, "the name of the group"));
   }
   if (begins(options.from_end)) request.set_from_end(true);
+  if (begins(options.after_positions != nullptr)) {
+    const std::string all = arguments->OptionalText(options.after_positions, "a position");
+    for (absl::string_view one : absl::StrSplit(all, ',')) request.add_positions(std::string(one));
+  }
   request.set_follow(options.follow);
   request.set_skip_trimmed(options.skip_trimmed);
   request.set_limit(options.limit);
@@ -170,6 +177,12 @@ rasputin_error* rasputin_log_reader_open(rasputin_client* client, rasputin_strea
 rasputin_error* rasputin_log_reader_next(rasputin_log_reader* reader,
                                          const rasputin_record** record) noexcept {
   return rasputin_log_reader::Next(reader, record);
+}
+
+const char* rasputin_log_reader_position(rasputin_log_reader* reader) noexcept {
+  if (reader == nullptr || reader->last() == nullptr) return nullptr;
+  reader->position = PositionBehind(reader->page(), reader->last()->offset);
+  return reader->position.c_str();
 }
 
 void rasputin_log_reader_free(rasputin_log_reader* reader) noexcept { FreeHandle(reader); }

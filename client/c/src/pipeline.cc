@@ -43,10 +43,6 @@ rasputin_error* StartOperation(rasputin_pipeline* pipeline, Arguments* arguments
                                Request request, rasputin_callback done, void* context) {
   constexpr Effect kEffect =
       std::is_same_v<Request, kv::v1::GetRequest> ? Effect::kReads : Effect::kWrites;
-  if constexpr (kEffect == Effect::kWrites) {
-    arguments->Require(request.idempotency_key().empty(),
-                       "a pipeline takes no idempotency key; use a single call");
-  }
   arguments->NotNull(pipeline, "the pipeline");
   if (!arguments->status().ok()) return NewError(arguments->status());
   if (rasputin_error* error = pipeline->call.Interruption()) return error;

@@ -2,12 +2,14 @@
 //
 // The C++ client detects conflicts, and runs the function again.
 
+#include <algorithm>
 #include <chrono>
 #include <forward_list>
 #include <optional>
 #include <string>
 #include <tuple>
 #include <utility>
+#include <vector>
 
 #include "client/c/src/call.h"
 #include "client/c/src/key_messages.h"
@@ -154,6 +156,27 @@ const rasputin_write_options& OptionsOfWrite(const rasputin_write_options* optio
   return given;
 }
 
+template <typename Scan>
+rasputin_error* ScanInRun(Scan scan, rasputin_transaction* transaction, const char* collection,
+                          const rasputin_interval& keys, size_t limit, const rasputin_pair** rows,
+                          size_t* count) {
+  Arguments arguments;
+  arguments.NotNull(transaction, "the transaction");
+  arguments.Out(rows, "the place for the rows");
+  arguments.Out(count, "the place for the count");
+  const std::string name = arguments.Collection(collection);
+  const auto [start, end] = arguments.Bounds(keys);
+  if (!arguments.status().ok()) return NewError(arguments.status());
+  auto found = (transaction->run.*scan)(start, end, limit, name);
+  if (!found.ok()) return transaction->EndRead(found.status());
+  Transaction::Rows& kept = transaction->rows.emplace_front();
+  transaction->lists.Add(*found, rows, count, [](const auto& row) {
+    return rasputin_pair{ViewOf(row.first), ViewOf(row.second)};
+  });
+  kept.merge(*found);  // The rows keep their addresses.
+  return nullptr;
+}
+
 }  // namespace
 
 extern "C" {
@@ -249,23 +272,39 @@ rasputin_error* rasputin_transaction_get(rasputin_transaction* transaction, cons
   return nullptr;
 }
 
+rasputin_error* rasputin_transaction_get_many(rasputin_transaction* transaction,
+                                              const char* collection, const rasputin_bytes* keys,
+                                              size_t count, rasputin_bytes* values) noexcept {
+  Arguments arguments;
+  arguments.NotNull(transaction, "the transaction");
+  if (count != 0) arguments.NotNull(values, "the place for the values");
+  const std::string name = arguments.Collection(collection);
+  std::vector<std::string> wanted;
+  for (const rasputin_bytes& key : arguments.Items(keys, count, "the list of keys")) {
+    wanted.push_back(arguments.Key(key));
+  }
+  if (!arguments.status().ok()) return NewError(arguments.status());
+  std::fill_n(values, count, rasputin_bytes{});
+  auto found = transaction->run.GetMany(wanted, name);
+  if (!found.ok()) return transaction->EndRead(found.status());
+  for (size_t i = 0; i < count; ++i) {
+    std::optional<std::string>& value = (*found)[i];
+    if (value.has_value()) values[i] = ViewOf(transaction->values.emplace_front(*std::move(value)));
+  }
+  return nullptr;
+}
+
 rasputin_error* rasputin_transaction_scan(rasputin_transaction* transaction, const char* collection,
                                           rasputin_interval keys, size_t limit,
                                           const rasputin_pair** rows, size_t* count) noexcept {
-  Arguments arguments;
-  arguments.NotNull(transaction, "the transaction");
-  arguments.Out(rows, "the place for the rows");
-  arguments.Out(count, "the place for the count");
-  const std::string name = arguments.Collection(collection);
-  const auto [start, end] = arguments.Bounds(keys);
-  if (!arguments.status().ok()) return NewError(arguments.status());
-  absl::StatusOr<Transaction::Rows> found = transaction->run.Scan(start, end, limit, name);
-  if (!found.ok()) return transaction->EndRead(found.status());
-  transaction->lists.Add(transaction->rows.emplace_front(*std::move(found)), rows, count,
-                         [](const auto& row) {
-                           return rasputin_pair{ViewOf(row.first), ViewOf(row.second)};
-                         });
-  return nullptr;
+  return ScanInRun(&Transaction::Scan, transaction, collection, keys, limit, rows, count);
+}
+
+rasputin_error* rasputin_transaction_scan_reverse(rasputin_transaction* transaction,
+                                                  const char* collection, rasputin_interval keys,
+                                                  size_t limit, const rasputin_pair** rows,
+                                                  size_t* count) noexcept {
+  return ScanInRun(&Transaction::ScanReverse, transaction, collection, keys, limit, rows, count);
 }
 
 void rasputin_transaction_set(rasputin_transaction* transaction, rasputin_bytes key,

@@ -61,7 +61,7 @@ static rasputin_error* join(pthread_t thread) {
 
 static void closing_waits_for_pipelines_and_ends_calls_and_iterators(void) {
   rasputin_client* client = new_client(RASPUTIN_FOREVER);
-  const rasputin_subscription_options resumed = {.after = 1};
+  const rasputin_subscription_options resumed = {.after_version = 1};
   rasputin_subscription* subscription;
   CHECK_OK(rasputin_subscription_open(client, all, &resumed, &subscription));
   const rasputin_pipeline_options brief = {.call.timeout_ms = 300};
@@ -122,7 +122,8 @@ static void waiters_and_members_outlast_an_outage_but_not_their_client(void) {
 static void a_cancellation_ends_only_its_own_calls(void) {
   rasputin_client* client = new_client(RASPUTIN_FOREVER);
   rasputin_cancellation* cancellation = rasputin_cancellation_new();
-  const rasputin_subscription_options options = {.call.cancellation = cancellation, .after = 1};
+  const rasputin_subscription_options options = {.call.cancellation = cancellation,
+                                                 .after_version = 1};
   rasputin_subscription* subscription;
   CHECK_OK(rasputin_subscription_open(client, all, &options, &subscription));
   const pthread_t subscriber = start(wait_for_batch, subscription);

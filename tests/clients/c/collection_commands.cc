@@ -112,7 +112,17 @@ ReadOptions ReadOptionsOf(const Fields& in) {
   options.at = in.Number("at");
   options.staleness = in.Milliseconds("staleness_ms");
   options.at_least_version = in.Number("at_least_version");
+  for (const Json& position : in.Get("after")) options.after.push_back(position.get<std::string>());
   return options;
+}
+
+Json RunRead(const Fields& in, const Stream& stream, Session* session) {
+  const auto records = std::make_shared<RecordRange>(stream.Read(ReadOptionsOf(in)));
+  return session->OpenShared(in, records, [records](const Record& record) {
+    Json shown = ShowRecord(record);
+    shown["position"] = records->position();
+    return shown;
+  });
 }
 
 Json ShowPartition(const PartitionInfo& info) {
@@ -324,7 +334,7 @@ Json RunLogCommand(const Fields& in, Session* session) {
   const std::string op = in.op();
   const std::string group = in.Text("group");
   if (op == "log_append") return RunAppend(in, stream);
-  if (op == "log_read") return session->Open(in, stream.Read(ReadOptionsOf(in)), ShowRecord);
+  if (op == "log_read") return RunRead(in, stream, session);
   if (op == "log_trim") {
     const auto trim = in.Flag("beyond_end") ? &Stream::TrimBeyondEnd : &Stream::Trim;
     return Answer((stream.*trim)(in.partition(), in.Number("before"), in.call()),

@@ -28,6 +28,9 @@ class Fields {
   bool Has(const char* name) const { return !Get(name).is_null(); }
   const Json& Get(const char* name) const;
   std::string Text(const char* name) const;
+  std::optional<std::string> TextIfGiven(const char* name) const {
+    return Has(name) ? std::optional(Text(name)) : std::nullopt;
+  }
   std::string Bytes(const char* name) const { return Decode(Text(name)); }
   bool Flag(const char* name) const { return Get(name) == true; }
   std::uint64_t Number(const char* name) const { return IfGiven(name).value_or(0); }
@@ -41,9 +44,7 @@ class Fields {
   std::string key() const { return Bytes("key"); }
   std::uint32_t partition() const { return static_cast<std::uint32_t>(Number("partition")); }
   std::int64_t amount() const { return Get("amount").get<std::int64_t>(); }
-  std::optional<std::string> idempotency_key() const {
-    return Has("idempotency_key") ? std::optional(Text("idempotency_key")) : std::nullopt;
-  }
+  std::optional<std::string> idempotency_key() const { return TextIfGiven("idempotency_key"); }
   Interval interval() const { return {Bytes("prefix"), Bytes("start"), Bytes("end")}; }
   // Reads the fields that begin with `expected_`.
   Condition expected() const;

@@ -1,6 +1,8 @@
 // Carries out the driver's commands for keys, transactions, changes and leases.
 
+#include <algorithm>
 #include <chrono>
+#include <memory>
 #include <string>
 #include <thread>
 #include <vector>
@@ -91,6 +93,13 @@ std::vector<Operation> OperationsOf(const std::vector<Fields>& list) {
   return operations;
 }
 
+// Returns whether an operation has an option for which its type has no place.
+bool LacksPlace(const Fields& command) {
+  const std::vector<Fields> operations = command.List("operations");
+  return std::any_of(operations.begin(), operations.end(),
+                     [](const Fields& one) { return one.Has("idempotency_key") || one.Has("at"); });
+}
+
 template <typename Results>
 Json AnswersTo(const std::vector<Fields>& operations, const Results& results) {
   Json answers = Json::array();
@@ -152,6 +161,7 @@ Json ShowSum(std::int64_t sum) { return {{"sum", sum}}; }
 Json ShowCount(std::uint64_t count) { return {{"count", count}}; }
 
 Json RunCommit(const Fields& command, const Client& client) {
+  if (LacksPlace(command)) return Ok({{"not_applicable", true}});
   CommitRequest request;
   for (const Fields& in : command.List("comparisons")) {
     request.comparisons.push_back({in.key(), ComparedBy(in), in.collection()});
@@ -185,9 +195,28 @@ Status GetEach(const Fields& step, Transaction& transaction, Json* reads) {
   return {};
 }
 
+Status GetManyStep(const Fields& step, Transaction& transaction, Json* reads) {
+  std::vector<std::string> keys;
+  for (const Json& key : step.Get("keys")) keys.push_back(Decode(key));
+  const auto values = transaction.GetMany(keys, step.collection());
+  if (!values) return values.error();
+  for (const auto& value : *values) reads->push_back(Encode(value));
+  return {};
+}
+
+template <typename Rows>
+Status AddRows(const Result<Rows>& rows, Json* reads) {
+  if (!rows) return rows.error();
+  reads->push_back(ListOf(*rows, [](const auto& row) -> Json {
+    return {{"key", Encode(row.first)}, {"value", Encode(row.second)}};
+  }));
+  return {};
+}
+
 Status RunStep(const Fields& step, Transaction& transaction, Json* reads) {
   const std::string op = step.op();
   if (op == "fail") return Error{Code::kAborted, kFunctionFails};
+  if (op == "get_many") return GetManyStep(step, transaction, reads);
   if (op == "get_at_once") return GetEach(step, transaction, reads);
   if (op == "sleep") std::this_thread::sleep_for(std::chrono::milliseconds(step.Number("wait_ms")));
   if (op == "set") transaction.Set(step.key(), step.Bytes("value"), WriteOptionsOf(step));
@@ -199,11 +228,11 @@ Status RunStep(const Fields& step, Transaction& transaction, Json* reads) {
     transaction.SetPosition({step.collection(), step.Bytes("stream"), step.position()});
   }
   if (op == "scan") {
-    const auto rows = transaction.Scan(step.interval(), step.Number("limit"), step.collection());
-    if (!rows) return rows.error();
-    reads->push_back(ListOf(*rows, [](const auto& row) -> Json {
-      return {{"key", Encode(row.first)}, {"value", Encode(row.second)}};
-    }));
+    const Interval keys = step.interval();
+    const std::uint64_t limit = step.Number("limit");
+    return step.Flag("reverse")
+               ? AddRows(transaction.ScanReverse(keys, limit, step.collection()), reads)
+               : AddRows(transaction.Scan(keys, limit, step.collection()), reads);
   }
   if (op != "get" && op != "add") return {};
   const auto value = transaction.Get(step.key(), step.collection());
@@ -246,9 +275,18 @@ Json ShowChanges(const ChangeBatch& batch) {
     return {{"key", Encode(change.key)},
             {"value", Encode(change.value)},
             {"version", change.version},
-            {"deleted", change.deleted}};
+            {"deleted", change.deleted},
+            {"expired", change.expired},
+            {"transaction", change.transaction},
+            {"previous", ShowState(change.previous)}};
   });
-  return {{"complete_to", batch.complete_to}, {"changes", changes}};
+  return {{"complete_to", batch.complete_to}, {"position", batch.position}, {"changes", changes}};
+}
+
+Json ShowSubscriber(const Subscriber& one) {
+  return {{"subscriber", one.name},         {"user", one.user},
+          {"start", Encode(one.start)},     {"end", Encode(one.end)},
+          {"complete_to", one.complete_to}, {"lag_ms", one.lag.count()}};
 }
 
 Json ShowLease(const LeaseInfo& info) {
@@ -275,6 +313,7 @@ Json RunKeyCommand(const Fields& in, Session* session) {
     return AnswerTo(in, Write(in, WriteOptionsOf(in), &client));
   }
   if (op == "batch") {
+    if (LacksPlace(in)) return Ok({{"not_applicable", true}});
     const std::vector<Fields> operations = in.List("operations");
     return Answer(
         client.Batch(OperationsOf(operations),
@@ -316,9 +355,34 @@ Json RunTransactionCommand(const Fields& in, Session* session) {
 Json RunChangeCommand(const Fields& in, Session* session) {
   const Client& client = *session->client;
   if (in.op() == "subscribe") {
-    const SubscriptionOptions options{in.call(), in.collection(), in.Number("after"),
-                                      in.Flag("by_key"), in.Flag("keys_only")};
-    return session->Open(in, client.Subscribe(in.interval(), options), ShowChanges);
+    const SubscriptionOptions options{in.call(),
+                                      in.collection(),
+                                      in.Number("after_version"),
+                                      in.Flag("by_key"),
+                                      in.Flag("keys_only"),
+                                      in.TextIfGiven("after"),
+                                      in.TextIfGiven("subscriber"),
+                                      in.Flag("previous")};
+    session->next_item = nullptr;
+    const auto batches = std::make_shared<Subscription>(client.Subscribe(in.interval(), options));
+    session->subscription = batches;
+    return session->OpenShared(in, batches, ShowChanges);
+  }
+  if (in.op() == "acknowledge") return Answer(session->subscription.lock()->Acknowledge());
+  if (in.op() == "create_subscriber") {
+    const SubscriberOptions options{in.call(), in.collection(), in.TextIfGiven("after")};
+    return Answer(client.CreateSubscriber(in.Text("subscriber"), in.interval(), options),
+                  ShowSubscriber);
+  }
+  if (in.op() == "list_subscribers") {
+    return Answer(client.ListSubscribers(in.collection(), in.call()),
+                  [](const auto& all) { return ListOf(all, ShowSubscriber); });
+  }
+  if (in.op() == "remove_subscriber") {
+    return Answer(client.RemoveSubscriber(in.Text("subscriber"), in.collection(), in.call()),
+                  [](bool found) -> Json {
+                    return {{"found", found}};
+                  });
   }
   if (in.op() == "watch") {
     return session->Open(in, client.Watch(in.key(), {in.call(), in.collection()}), ShowState);

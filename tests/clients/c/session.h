@@ -39,12 +39,17 @@ class LoggedLines {
 struct Session {
   template <typename T, typename Show>
   Json Open(const Fields& command, Range<T> range, Show show) {
+    return OpenShared(command, std::make_shared<Range<T>>(std::move(range)), show);
+  }
+
+  template <typename Items, typename Show>
+  Json OpenShared(const Fields& command, const std::shared_ptr<Items>& items, Show show) {
     next_item = nullptr;
     const bool has_begun = command.op() == "subscribe" || command.op() == "log_read";
-    if (has_begun && !range.opened()) return Failure(range.opened().error());
+    if (has_begun && !items->opened()) return Failure(items->opened().error());
     items_cancellation = *command.call().cancellation;
-    next_item = [items = std::make_shared<Range<T>>(std::move(range)), show]() -> Json {
-      const std::optional<Result<T>> item = items->Next();
+    next_item = [items, show]() -> Json {
+      const auto item = items->Next();
       return item ? Answer(*item, show) : Json();
     };
     return Ok(nullptr);
@@ -58,6 +63,7 @@ struct Session {
   LogPosition position;  // It is that of the last delivery.
   // It gives the next item of the open iterator as an answer, or null at the end.
   std::function<Json()> next_item;
+  std::weak_ptr<Subscription> subscription;  // `next_item` owns it.
   Cancellation items_cancellation;
   bool ends_unclosed = false;
 };

@@ -1,6 +1,7 @@
 // The driver's commands for subscriptions, watches and client leases.
 
 #include <chrono>
+#include <memory>
 #include <string>
 #include <utility>
 
@@ -14,16 +15,75 @@ namespace {
 using Result = absl::StatusOr<Json>;
 using std::chrono::milliseconds;
 
+Json ChangeJson(const change::v1::Change& change) {
+  Json shown = Pick(change, {"key", "value", "version", "deleted", "expired"});
+  shown["transaction"] = change.transaction();
+  shown["previous"] = change.has_previous()
+                          ? Pick(change.previous(), {"value", "version", "expires", "lease_id"})
+                          : Json();
+  return shown;
+}
+
+// The protocol's `after` is a position here.
+template <typename Request>
+Request RequestOfSubscriber(Json command) {
+  Request request;
+  request.set_position(command.value("after", ""));
+  request.set_name(command.value("subscriber", ""));
+  command["after"] = NumberIn(command, "after_version");
+  FillInterval(command, &request);
+  return request;
+}
+
 Result Subscribe(const Invocation& call) {
-  change::v1::SubscribeRequest request;
-  FillInterval(call.command, &request);
+  const auto request = RequestOfSubscriber<change::v1::SubscribeRequest>(call.command);
   call.state.iterator.reset();
-  auto batches = call.clients->keys.OpenSubscription(request);
-  if (request.after() == 0 && !batches->Begin().ok()) return batches->Begin();
-  return call.Open(std::move(batches), [](const auto& batch, auto* items) {
-    const Json changes = PickEach(batch.changes(), {"key", "value", "version", "deleted"});
-    items->push_back({{"complete_to", batch.complete_to()}, {"changes", changes}});
-  });
+  std::unique_ptr<client::Subscription> batches = call.clients->keys.OpenSubscription(request);
+  if (request.after() == 0 && request.position().empty() && !batches->Begin().ok()) {
+    return batches->Begin();
+  }
+  client::Subscription* const subscription = batches.get();
+  Result opened = call.Open<change::v1::SubscribeResponse>(
+      std::move(batches), [](const auto& batch, auto* items) {
+        Json& item = items->emplace_back(Pick(batch, {"complete_to", "position"}));
+        item["changes"] = Json::array();
+        for (const auto& change : batch.changes()) item["changes"].push_back(ChangeJson(change));
+      });
+  call.state.iterator->subscription = subscription;
+  return opened;
+}
+
+Result Acknowledge(const Invocation& call) {
+  return NoResult(call.state.iterator->subscription->Acknowledge());
+}
+
+Json SubscriberJson(const change::v1::Subscriber& subscriber) {
+  Json shown = Pick(subscriber, {"user", "start", "end", "complete_to", "lag_ms"});
+  shown["subscriber"] = subscriber.name();
+  return shown;
+}
+
+Result CreateSubscriber(const Invocation& call) {
+  const auto made = call.clients->keys.CreateSubscriber(
+      RequestOfSubscriber<change::v1::CreateSubscriberRequest>(call.command));
+  if (!made.ok()) return made.status();
+  return SubscriberJson(*made);
+}
+
+Result ListSubscribers(const Invocation& call) {
+  const auto found = call.clients->keys.ListSubscribers(call.command.value("collection", ""));
+  if (!found.ok()) return found.status();
+  Json list = Json::array();
+  for (const auto& subscriber : found->subscribers()) list.push_back(SubscriberJson(subscriber));
+  return list;
+}
+
+Result RemoveSubscriber(const Invocation& call) {
+  auto request = call.As<change::v1::RemoveSubscriberRequest>();
+  request.set_name(call.command.value("subscriber", ""));
+  const absl::StatusOr<bool> found = call.clients->keys.RemoveSubscriber(std::move(request));
+  if (!found.ok()) return found.status();
+  return Json{{"found", *found}};
 }
 
 Result Watch(const Invocation& call) {
@@ -96,6 +156,10 @@ std::chrono::steady_clock::time_point EndOfWait(const Json& command) {
 DriverCommands ChangeCommands() {
   constexpr auto kReads = DriverCommand::kReads;
   return {{"subscribe", {kReads, Subscribe}},
+          {"acknowledge", {DriverCommand::kWrites, Acknowledge}},
+          {"create_subscriber", {DriverCommand::kWrites, CreateSubscriber}},
+          {"list_subscribers", {kReads, ListSubscribers}},
+          {"remove_subscriber", {DriverCommand::kWrites, RemoveSubscriber}},
           {"watch", {kReads, Watch}},
           {"wait_for_change", {kReads, WaitForChange}},
           {"lease_grant", {kReads, Grant}},

@@ -99,12 +99,19 @@ Result Append(const Invocation& call) {
 Result Read(const Invocation& call) {
   auto request = call.As<log::v1::ReadRequest>();
   request.set_all_partitions(!Has(call.command, "partition"));
+  for (const Json& one : ListIn(call.command, "after"))
+    request.add_positions(one.get<std::string>());
   call.state.iterator.reset();
   auto responses = request.all_partitions() ? call.clients->log.OpenRead(request)
                                             : call.clients->log.OpenPartition(request);
   if (request.from_end() && !responses->Begin().ok()) return responses->Begin();
   return call.Open(std::move(responses), [](const auto& response, Items* items) {
+    const size_t earlier = items->size();
     AddRecords(response.batches(), response.partition(), items);
+    for (size_t i = earlier; i < items->size(); ++i) {
+      Json& item = (*items)[i];
+      item["position"] = client::PositionBehind(response, NumberIn(item, "offset"));
+    }
   });
 }
 

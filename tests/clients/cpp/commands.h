@@ -52,6 +52,7 @@ struct OpenIterator {
   Fetch fetch;
   Items items{};
   absl::StatusOr<bool> goes_on = true;
+  client::Subscription* subscription = nullptr;  // `fetch` owns it.
 };
 
 // Collects what the library logs. Thread-safe.

@@ -1,5 +1,6 @@
 // The driver's commands for keys, batches, pipelines, scans and transactions.
 
+#include <algorithm>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -77,6 +78,15 @@ void FillOperation(const Json& command, google::protobuf::Message* operation) {
   Fill(command, operation->GetReflection()->MutableMessage(operation, kind));
 }
 
+// Returns whether an operation has an option for which the messages have no place.
+bool LacksPlace(const Json& command) {
+  const Json& operations = ListIn(command, "operations");
+  return std::any_of(operations.begin(), operations.end(), [](const Json& one) {
+    return Has(one, "idempotency_key") || Has(one, "at") ||
+           (one["op"] == "cas" && Has(one, "lease"));
+  });
+}
+
 Result Get(const Invocation& call) {
   return ResultOf(call.command, call.clients->keys.Get(call.As<kv::v1::GetRequest>()));
 }
@@ -117,6 +127,7 @@ Result DeleteInterval(const Invocation& call) {
 }
 
 Result Batch(const Invocation& call) {
+  if (LacksPlace(call.command)) return Json{{"not_applicable", true}};
   auto request = call.As<kv::v1::BatchRequest>();
   request.clear_operations();
   const Json& operations = ListIn(call.command, "operations");
@@ -165,6 +176,7 @@ Result Snapshot(const Invocation& call) {
 }
 
 Result Commit(const Invocation& call) {
+  if (LacksPlace(call.command)) return Json{{"not_applicable", true}};
   txn::v1::CommitRequest request;
   request.set_idempotency_key(call.command.value("idempotency_key", ""));
   for (const Json& one : ListIn(call.command, "comparisons")) Fill(one, request.add_comparisons());
@@ -186,16 +198,33 @@ Result Commit(const Invocation& call) {
   return result;
 }
 
-absl::Status ScanStep(const Json& step, client::Transaction* transaction, Json* reads) {
-  const std::string prefix = BytesIn(step, "prefix");
-  const auto rows = transaction->Scan(prefix, client::EndOfPrefix(prefix), NumberIn(step, "limit"),
-                                      step.value("collection", ""));
+template <typename Rows>
+absl::Status AddRows(const absl::StatusOr<Rows>& rows, Json* reads) {
   if (!rows.ok()) return rows.status();
   Json list = Json::array();
   for (const auto& [key, value] : *rows) {
     list.push_back({{"key", Encoded(key)}, {"value", Encoded(value)}});
   }
   reads->push_back(list);
+  return absl::OkStatus();
+}
+
+absl::Status ScanStep(const Json& step, client::Transaction* transaction, Json* reads) {
+  const std::string start = BytesIn(step, "prefix");
+  const std::string end = client::EndOfPrefix(start);
+  const uint64_t limit = NumberIn(step, "limit");
+  const std::string collection = step.value("collection", "");
+  return Has(step, "reverse")
+             ? AddRows(transaction->ScanReverse(start, end, limit, collection), reads)
+             : AddRows(transaction->Scan(start, end, limit, collection), reads);
+}
+
+absl::Status GetManyStep(const Json& step, client::Transaction* transaction, Json* reads) {
+  std::vector<std::string> keys;
+  for (const Json& key : step["keys"]) keys.push_back(BytesIn(Json{{"key", key}}, "key"));
+  const auto values = transaction->GetMany(keys, step.value("collection", ""));
+  if (!values.ok()) return values.status();
+  for (const auto& value : *values) reads->push_back(value.has_value() ? Encoded(*value) : Json());
   return absl::OkStatus();
 }
 
@@ -217,6 +246,7 @@ absl::Status Step(const Json& step, client::Transaction* transaction, Json* read
   const std::string collection = step.value("collection", "");
   if (name == "fail") return absl::AbortedError(kOwnError);
   if (name == "scan") return ScanStep(step, transaction, reads);
+  if (name == "get_many") return GetManyStep(step, transaction, reads);
   if (name == "get_at_once") return GetEach(step, transaction, reads);
   if (name == "sleep") std::this_thread::sleep_until(EndOfWait(step));
   if (name == "set") transaction->Set(MessageOf<kv::v1::SetOperation>(step), collection);

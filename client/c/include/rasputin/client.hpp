@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "caches.hpp"
+#include "changes.hpp"
 #include "client_options.hpp"
 #include "collections.hpp"
 #include "keys.hpp"
@@ -100,7 +101,7 @@ class Client {
     return sum;
   }
 
-  // Removes an interval page by page, and counts its keys. After any error some may be gone.
+  // Removes the keys of an interval, and counts them [L-43]. After any error some may be gone.
   Result<std::uint64_t> DeleteInterval(const Interval& keys,
                                        const WriteOptions& options = {}) const {
     const rasputin_write_options plain = detail::ToC(options);
@@ -193,7 +194,8 @@ class Client {
     return version;
   }
 
-  // Returns one version for several spans. Pass it to reads as `at`, or to Subscribe as `after`.
+  // Returns one version for several spans. Pass it to reads as `at`, or to Subscribe as
+  // `after_version`.
   Result<std::uint64_t> Snapshot(const std::vector<Span>& spans,
                                  const SnapshotOptions& options = {}) const {
     const auto all = detail::AllToC<rasputin_span>(spans, detail::ToC);
@@ -209,16 +211,45 @@ class Client {
   }
 
   // Delivers every change of an interval once. The first batch is empty, and others may be.
-  // Without `after`, it has begun when the call returns, or has failed as `opened` tells [L-40].
-  Range<ChangeBatch> Subscribe(const Interval& keys,
-                               const SubscriptionOptions& options = {}) const {
+  // Without a version or position, it has begun when the call returns, or has failed as `opened`
+  // tells [L-40].
+  Subscription Subscribe(const Interval& keys, const SubscriptionOptions& options = {}) const {
     const rasputin_subscription_options plain = detail::ToC(options);
     rasputin_subscription* handle = nullptr;
     rasputin_error* const error =
         rasputin_subscription_open(native_handle(), detail::ToC(keys), &plain, &handle);
-    return detail::RangeOf<ChangeBatch>(error,
-                                        detail::Share(handle_, handle, rasputin_subscription_free),
-                                        rasputin_subscription_next, detail::From);
+    const auto shared = detail::Share(handle_, handle, rasputin_subscription_free);
+    return {detail::RangeOf<ChangeBatch>(error, shared, rasputin_subscription_next, detail::From),
+            shared};
+  }
+
+  // Creates a subscriber whose position the cluster stores [L-45].
+  Result<Subscriber> CreateSubscriber(const std::string& name, const Interval& keys,
+                                      const SubscriberOptions& options = {}) const {
+    const rasputin_subscriber_options plain = detail::ToC(options);
+    rasputin_subscriber* out = nullptr;
+    return detail::Take<Subscriber>(rasputin_subscriber_create(native_handle(), detail::Text(name),
+                                                               detail::ToC(keys), &plain, &out),
+                                    &out, rasputin_subscriber_free, detail::From);
+  }
+  // Lists the named subscribers of a collection.
+  Result<std::vector<Subscriber>> ListSubscribers(const std::string& collection = "",
+                                                  const CallOptions& call = {}) const {
+    const rasputin_call_options plain = detail::ToC(call);
+    rasputin_subscriber_list* out = nullptr;
+    return detail::Take<std::vector<Subscriber>>(
+        rasputin_subscribers(native_handle(), detail::Text(collection), &plain, &out), &out,
+        rasputin_subscriber_list_free, detail::From);
+  }
+  // Removes a named subscriber with its position, and says whether it existed.
+  Result<bool> RemoveSubscriber(const std::string& name, const std::string& collection = "",
+                                const CallOptions& call = {}) const {
+    const rasputin_call_options plain = detail::ToC(call);
+    bool found = false;
+    const Status status = detail::Check(rasputin_subscriber_remove(
+        native_handle(), detail::Text(collection), detail::Text(name), &plain, &found));
+    if (!status) return status.error();
+    return found;
   }
 
   // Delivers the present state of a key, and then each newer one that it finds.

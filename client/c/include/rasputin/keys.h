@@ -70,7 +70,7 @@ typedef struct rasputin_write_options {
   // Rules out a leader-only acknowledgement.
   bool quorum;
   // With the same key, any process may repeat the call for 24 hours, and gets the first answer
-  // [L-33]. It is UTF-8 of 1 to 256 bytes, or null. Only single calls take it.
+  // [L-33]. It is UTF-8 of 1 to 256 bytes, or null. Only single calls and pipelines take it.
   const char* idempotency_key;
   // Unless this is 0, a set or a compare-and-set leaves an existing key its expiry and its lease.
   // `expires_after_ms` then applies only to a new key, and without it a single set of one fails
@@ -103,8 +103,9 @@ RASPUTIN_NODISCARD rasputin_error* rasputin_add(rasputin_client* client, rasputi
                                                 int64_t amount,
                                                 const rasputin_write_options* options,
                                                 int64_t* sum) RASPUTIN_NOEXCEPT;
-// Removes an interval page by page. It must have a prefix, a start or an end. `count` gets the
-// number of its keys, and may be null. After any error some keys may be gone; repeat the call.
+// Removes the keys of an interval that were written before the call [L-43]. It must have a prefix,
+// a start or an end. `count` gets their number, and may be null. The timeout applies to each step.
+// After any error some keys may be gone; repeat the call.
 RASPUTIN_NODISCARD rasputin_error* rasputin_delete_interval(rasputin_client* client,
                                                             rasputin_interval keys,
                                                             const rasputin_write_options* options,
@@ -132,7 +133,7 @@ typedef struct rasputin_operation {
   const char* collection;
   // Only an add takes it.
   int64_t amount;
-  // Only a set in a commit takes it.
+  // Only a set and a compare-and-set take it.
   uint64_t keep_expiry;
   uint64_t reserved[2];
 } rasputin_operation;
@@ -219,7 +220,7 @@ uint64_t rasputin_scan_version(const rasputin_scan* scan) RASPUTIN_NOEXCEPT;
 // Ends and frees a scan.
 void rasputin_scan_free(rasputin_scan* scan) RASPUTIN_NOEXCEPT;
 
-// Counts the keys that a scan would give. It reads them all, without their values.
+// Counts the keys that a scan would give. The nodes count them, unless there is a `limit`.
 RASPUTIN_NODISCARD rasputin_error* rasputin_count(rasputin_client* client, rasputin_interval keys,
                                                   const rasputin_scan_options* options,
                                                   uint64_t* count) RASPUTIN_NOEXCEPT;

@@ -1,4 +1,4 @@
-// Defines the options and results of the calls for keys and their changes.
+// Defines the options and results of the calls for keys.
 //
 // They are plain values, whose fields are those of the C interface. An empty collection means
 // `default`.
@@ -14,7 +14,6 @@
 #include <utility>
 #include <vector>
 
-#include "changes.h"
 #include "keys.h"
 #include "range.hpp"
 
@@ -95,7 +94,7 @@ struct Operation {
   std::string collection{};
   // Only an add takes it.
   std::int64_t amount = 0;
-  // Only a set in a commit takes it.
+  // Only a set and a compare-and-set take it.
   bool keep_expiry = false;
 };
 
@@ -137,52 +136,6 @@ class ScanRange : public Range<Entry> {
   std::shared_ptr<rasputin_scan> handle_;
 };
 
-// One write or deletion. See rasputin_change.
-struct Change {
-  std::string key{};
-  // It is missing after a deletion, and if only keys were asked for.
-  std::optional<std::string> value{};
-  std::uint64_t version = 0;
-  bool deleted = false;
-  std::uint64_t expires = 0;
-  std::uint64_t lease = 0;
-  std::string position{};
-};
-
-// The changes of whole transactions. See rasputin_change_batch.
-struct ChangeBatch {
-  std::vector<Change> changes{};
-  std::uint64_t complete_to = 0;
-};
-
-// The options of a subscription. See rasputin_subscription_options.
-struct SubscriptionOptions {
-  CallOptions call{};
-  std::string collection{};
-  std::uint64_t after = 0;
-  bool by_key = false;
-  bool keys_only = false;
-};
-
-// The options of a watch.
-struct WatchOptions {
-  CallOptions call{};
-  std::string collection{};
-};
-
-// The options of a wait for a change. See rasputin_wait_options.
-struct WaitOptions {
-  CallOptions call{};
-  std::string collection{};
-  std::uint64_t after = 0;
-};
-
-// How a wait has ended. See rasputin_wait_result.
-struct WaitResult {
-  bool changed = false;
-  std::uint64_t version = 0;
-};
-
 namespace detail {
 
 inline rasputin_get_options ToC(const GetOptions& in) {
@@ -217,14 +170,6 @@ inline rasputin_scan_options ToC(const ScanOptions& in) {
           in.reverse,   in.each_page,        {}};
 }
 
-inline rasputin_subscription_options ToC(const SubscriptionOptions& in) {
-  return {ToC(in.call), Text(in.collection), in.after, in.by_key, in.keys_only, {}};
-}
-
-inline rasputin_wait_options ToC(const WaitOptions& in) {
-  return {ToC(in.call), Text(in.collection), in.after, {}};
-}
-
 inline Entry From(const rasputin_entry& in) {
   return {From(in.key), From(in.value), in.version, in.expires, in.lease};
 }
@@ -254,27 +199,6 @@ inline Result<Outcome> OutcomeOrError(const rasputin_result& in) {
 
 inline std::vector<Result<Outcome>> From(const rasputin_batch_result& in) {
   return AllFrom(in.results, in.count, OutcomeOrError);
-}
-
-inline Change From(const rasputin_change& in) {
-  return {From(in.entry.key), IfAvailable(in.entry.value),
-          in.entry.version,   in.deleted,
-          in.entry.expires,   in.entry.lease,
-          From(in.position)};
-}
-
-inline ChangeBatch From(const rasputin_change_batch& in) {
-  return {AllFrom<Change>(in.changes, in.count, From), in.complete_to};
-}
-
-template <typename Function, typename Keys>
-Result<WaitResult> Wait(rasputin_client* client, Function function, Keys keys, Duration wait,
-                        const WaitOptions& options) {
-  const rasputin_wait_options plain = ToC(options);
-  rasputin_wait_result out{};
-  const Status status = Check(function(client, keys, wait.ms(), &plain, &out));
-  if (!status) return status.error();
-  return WaitResult{out.changed, out.version};
 }
 
 }  // namespace detail

@@ -73,7 +73,8 @@ RASPUTIN_NODISCARD rasputin_error* rasputin_log_append(
 // Reads the records of each partition in order, and goes on at another node when its own fails.
 typedef struct rasputin_log_reader rasputin_log_reader;
 
-// The options of a read. It begins at the oldest record, unless one `from_` field is set.
+// The options of a read. It begins at the oldest record, unless one `from_` field or
+// `after_positions` is set.
 typedef struct rasputin_read_options {
   rasputin_call_options call;
   // 0 looks like no partition, so a stream with several also needs `one_partition` for it.
@@ -100,7 +101,10 @@ typedef struct rasputin_read_options {
   uint64_t all_partitions;
   // Unless this is 0, the read covers only `partition`, also if that is 0.
   uint64_t one_partition;
-  uint64_t reserved[2];
+  // Goes on behind these results of rasputin_log_reader_position, separated by commas. There is at
+  // most one for each partition, and the others begin at their oldest record.
+  const char* after_positions;
+  uint64_t reserved[1];
 } rasputin_read_options;
 
 // Begins a read, and waits until a node has said where it starts. Without options it reads all
@@ -111,6 +115,9 @@ RASPUTIN_NODISCARD rasputin_error* rasputin_log_reader_open(
 // Lends the next record until the next call, or gives null at the end.
 RASPUTIN_NODISCARD rasputin_error* rasputin_log_reader_next(
     rasputin_log_reader* reader, const rasputin_record** record) RASPUTIN_NOEXCEPT;
+// Lends the position behind the last record until the next call, or gives null if there is no
+// record. Unlike an offset, it fails at another cluster or history [L-44].
+const char* rasputin_log_reader_position(rasputin_log_reader* reader) RASPUTIN_NOEXCEPT;
 // Ends and frees a read.
 void rasputin_log_reader_free(rasputin_log_reader* reader) RASPUTIN_NOEXCEPT;
 

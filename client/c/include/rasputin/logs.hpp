@@ -6,6 +6,7 @@
 #define RASPUTIN_CLIENT_C_INCLUDE_RASPUTIN_LOGS_HPP_
 
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -64,6 +65,26 @@ struct ReadOptions {
   std::uint64_t at = 0;
   Duration staleness{};
   std::uint64_t at_least_version = 0;
+  // Goes on behind these results of RecordRange::position, at most one for each partition.
+  std::vector<std::string> after{};
+};
+
+// The records of a read.
+class RecordRange : public Range<Record> {
+ public:
+  // Returns the position behind the last record, or "" if there is none. Unlike an offset, it fails
+  // at another cluster or history [L-44].
+  std::string position() const {
+    const char* const text = rasputin_log_reader_position(handle_.get());
+    return text == nullptr ? "" : text;
+  }
+
+ private:
+  friend class Stream;
+  RecordRange(Range<Record> records, std::shared_ptr<rasputin_log_reader> handle)
+      : Range(std::move(records)), handle_(std::move(handle)) {}
+
+  std::shared_ptr<rasputin_log_reader> handle_;
 };
 
 // The bounds of a partition. See rasputin_partition_info.
@@ -158,7 +179,9 @@ inline rasputin_append_options ToC(const AppendOptions& in) {
           {}};
 }
 
-inline rasputin_read_options ToC(const ReadOptions& in) {
+inline rasputin_read_options ToC(const ReadOptions& in, std::string* positions) {
+  for (const std::string& one : in.after) *positions += one + ",";
+  if (!in.after.empty()) positions->pop_back();
   const rasputin_optional from_time = {
       static_cast<std::uint64_t>(ToC(in.from_time.value_or(Time()))), in.from_time.has_value()};
   return {ToC(in.call),
@@ -175,6 +198,7 @@ inline rasputin_read_options ToC(const ReadOptions& in) {
           in.at_least_version,
           !in.partition.has_value(),
           in.partition.has_value(),
+          in.after.empty() ? nullptr : Text(*positions),
           {}};
 }
 
@@ -226,13 +250,14 @@ class Stream {
   }
 
   // Reads the records of each partition in order. The read has begun when the call returns.
-  Range<Record> Read(const ReadOptions& options = {}) const {
-    const rasputin_read_options plain = detail::ToC(options);
+  RecordRange Read(const ReadOptions& options = {}) const {
+    std::string positions;
+    const rasputin_read_options plain = detail::ToC(options, &positions);
     rasputin_log_reader* reader = nullptr;
     rasputin_error* const error =
         rasputin_log_reader_open(client_.get(), stream(), &plain, &reader);
-    return detail::RangeOf<Record>(error, detail::Share(client_, reader, rasputin_log_reader_free),
-                                   rasputin_log_reader_next, detail::From);
+    const auto shared = detail::Share(client_, reader, rasputin_log_reader_free);
+    return {detail::RangeOf<Record>(error, shared, rasputin_log_reader_next, detail::From), shared};
   }
 
   // Removes the records below the offset `before`, and returns the new beginning of the partition.

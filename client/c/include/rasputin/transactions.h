@@ -133,6 +133,10 @@ RASPUTIN_NODISCARD rasputin_error* rasputin_transact_with(rasputin_client* clien
 RASPUTIN_NODISCARD rasputin_error* rasputin_transaction_get(
     rasputin_transaction* transaction, const char* collection, rasputin_bytes key,
     rasputin_bytes* value) RASPUTIN_NOEXCEPT;
+// Does the same for `count` keys with one round trip. `values` has room for as many results.
+RASPUTIN_NODISCARD rasputin_error* rasputin_transaction_get_many(
+    rasputin_transaction* transaction, const char* collection, const rasputin_bytes* keys,
+    size_t count, rasputin_bytes* values) RASPUTIN_NOEXCEPT;
 // Reads the first `limit` keys of an interval, or all with 0, and protects it against new keys too.
 // The rows have a key as their name, and are lent until the function returns.
 RASPUTIN_NODISCARD rasputin_error* rasputin_transaction_scan(rasputin_transaction* transaction,
@@ -140,6 +144,10 @@ RASPUTIN_NODISCARD rasputin_error* rasputin_transaction_scan(rasputin_transactio
                                                              rasputin_interval keys, size_t limit,
                                                              const rasputin_pair** rows,
                                                              size_t* count) RASPUTIN_NOEXCEPT;
+// Does the same for the last `limit` keys, in descending order.
+RASPUTIN_NODISCARD rasputin_error* rasputin_transaction_scan_reverse(
+    rasputin_transaction* transaction, const char* collection, rasputin_interval keys, size_t limit,
+    const rasputin_pair** rows, size_t* count) RASPUTIN_NOEXCEPT;
 
 // The next six only take notes. If an argument is wrong, rasputin_transact fails with that error
 // and writes nothing. This one writes a key. Its options have no `call` and no idempotency key.

@@ -7,6 +7,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <optional>
 #include <string>
@@ -158,15 +159,26 @@ class Transaction {
     return detail::IfAvailable(value);
   }
 
+  // Does the same for each key, in their order, with one round trip.
+  Result<std::vector<std::optional<std::string>>> GetMany(const std::vector<std::string>& keys,
+                                                          const std::string& collection = "") {
+    const auto all = detail::AllToC<rasputin_bytes>(keys);
+    std::vector<rasputin_bytes> values(all.size());
+    const Status status = detail::Check(rasputin_transaction_get_many(
+        handle_, detail::Text(collection), all.data(), all.size(), values.data()));
+    if (!status) return status.error();
+    return detail::AllFrom(values.data(), values.size(), detail::IfAvailable);
+  }
+
   // Returns the first `limit` keys of an interval, or all with 0, and protects it against new keys.
   Result<std::map<std::string, std::string>> Scan(const Interval& keys, std::size_t limit = 0,
                                                   const std::string& collection = "") {
-    const rasputin_pair* rows = nullptr;
-    std::size_t count = 0;
-    const Status status = detail::Check(rasputin_transaction_scan(
-        handle_, detail::Text(collection), detail::ToC(keys), limit, &rows, &count));
-    if (!status) return status.error();
-    return detail::PairsFrom<std::map<std::string, std::string>>(rows, count);
+    return ScanWith<std::less<std::string>>(rasputin_transaction_scan, keys, limit, collection);
+  }
+  // Does the same for the last `limit` keys, in descending order.
+  Result<std::map<std::string, std::string, std::greater<>>> ScanReverse(
+      const Interval& keys, std::size_t limit = 0, const std::string& collection = "") {
+    return ScanWith<std::greater<>>(rasputin_transaction_scan_reverse, keys, limit, collection);
   }
 
   // Writes a key. The field `call` of the options must stay empty.
@@ -211,6 +223,19 @@ class Transaction {
  private:
   friend class Client;
   explicit Transaction(rasputin_transaction* handle) : handle_(handle) {}
+
+  template <typename Order, typename Function>
+  Result<std::map<std::string, std::string, Order>> ScanWith(Function function,
+                                                             const Interval& keys,
+                                                             std::size_t limit,
+                                                             const std::string& collection) {
+    const rasputin_pair* rows = nullptr;
+    std::size_t count = 0;
+    const Status status = detail::Check(
+        function(handle_, detail::Text(collection), detail::ToC(keys), limit, &rows, &count));
+    if (!status) return status.error();
+    return detail::PairsFrom<std::map<std::string, std::string, Order>>(rows, count);
+  }
 
   rasputin_transaction* handle_;
 };
