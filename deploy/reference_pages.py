@@ -68,7 +68,9 @@ _METRIC_SECTIONS = (
      "With `--etcd-tls`, the metrics of certificates have further series with the label\n"
      "`flag=\"etcd-tls\"`, which show the worst of all keyspaces."),
     ("Transactions, leases and locks", "txn_|client_lease|lock_", ""),
-    ("Changes", "change_|subscription|watches", ""),
+    ("Changes", "change_|subscri|watches",
+     "Only the store that leads the meta range shows the lag of named subscribers, and only for\n"
+     "the 1,000 that have used the most of their history."),
     ("Asynchronous writes", "async_",
      "See [Asynchronous writes](../guide/async.md)."),
     ("Logs", "records_|group_", ""),
@@ -86,7 +88,7 @@ _HISTOGRAMS = ("request_seconds", "turn_seconds", "led_request_seconds", "led_re
 _LABELS = {
     "backup": "backup_.*",
     "code": "requests_total",
-    "collection": "etcd_.*|client_trouble|group_lag_records",
+    "collection": "etcd_.*|client_trouble|group_lag_records|subscriber_lag_seconds",
     "commit": "build_info",
     "file": "tls_expiry_seconds",
     "flag": "client_trouble",
@@ -104,7 +106,9 @@ _LABELS = {
     "state": "jobs_under_way",
     "store": "client_trouble",
     "store_number": "store_up",
+    "subscriber": "subscriber_lag_seconds",
     "type": "protocol_events_total",
+    "user": "subscriber_lag_seconds",
     "version": "build_info",
 }
 

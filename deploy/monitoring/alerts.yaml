@@ -455,6 +455,15 @@ groups:
           description: Run `rasputin doctor` to find it. Add members, or raise the retention.
           runbook: docs/operate/troubleshooting.md#log-group-behind
 
+      - alert: RasputinSubscriberBehind
+        expr: max by (job) (rasputin_problem{id="subscriber-behind"}) > 0
+        for: 1m
+        labels: {id: subscriber-behind, severity: warning}
+        annotations:
+          summary: A named subscriber of {{ $labels.job }} has lost its history, or soon will.
+          description: Run `rasputin doctor` to find it. Start it, remove it, or raise --history.
+          runbook: docs/operate/troubleshooting.md#subscriber-behind
+
       - alert: RasputinLogStreamLopsided
         expr: max by (job) (rasputin_problem{id="log-stream-lopsided"}) > 0
         for: 15m

@@ -19,7 +19,7 @@ _HARMLESS = frozenset((
     "messages-damaged", "range-badly-spread", "log-group-behind", "requirement-unmet",
     "collection-near-quota", "certificate-expires", "range-short-of-replicas", "restore-unfinished",
     "preference-unmet", "backup-overdue", "backup-failing", "async-writes-lost",
-    "log-stream-lopsided"))
+    "log-stream-lopsided", "subscriber-behind"))
 # The keys are exit codes. SIGTERM kills a process that has not set up its handlers yet.
 _CAUSES = {0: {"stopped", "removed"}, 1: {"misread", "removed"}, -signal.SIGTERM: {"stopped"},
            -signal.SIGKILL: {"killed"}}

@@ -659,6 +659,16 @@ def _log_group_behind(stage: Stage, watch: Watch) -> None:
     watch.see_end("log-group-behind")
 
 
+@scene("subscriber-behind")
+def _subscriber_behind(stage: Stage, watch: Watch) -> None:
+    stage.do("collection create parcels --history 2s")
+    stage.do("subscriber create tracker --collection parcels")
+    details = watch.see("subscriber-behind", "fallen out of the history")["details"]
+    assert "'tracker' in collection 'parcels'" in details[0], details
+    stage.do("subscriber remove tracker --collection parcels")
+    watch.see_end("subscriber-behind")
+
+
 @scene("log-stream-lopsided")
 def _log_stream_lopsided(stage: Stage, watch: Watch) -> None:
     stage.do("collection create narrow --type log --partitions 4 --retention-bytes 500")
@@ -879,7 +889,7 @@ PLAYS = {
                   "samples-slow", "metrics-doubled"]),
     "series": Play(26850, _plain("--metric-series-max=5"),
                    ["metric-many-series", "metric-at-series-limit", "backup-overdue",
-                    "backup-failing"]),
+                    "backup-failing", "subscriber-behind"]),
     "clocks": Play(26900, _plain(), ["clock-unconfirmed", "range-in-the-future"], node_count=1),
     "integrity": Play(27500, _plain("--placement=false"),
                       ["messages-damaged", "async-writes-lost", "replicas-differ",

@@ -27,11 +27,12 @@ NEUTRAL_FIELDS = {
     "LogPosition": "partition next_offset claim expected_offset",
     "Cell": "labels time_ms histogram level",
     "ScanRequest": "consistency page_rows_max page_bytes_max at staleness_max_ms snapshot "
-                   "at_least_version page_token reverse each_page",
+                   "at_least_version page_token reverse each_page count_only",
     "GetRequest": "at staleness_max_ms at_least_version offset length version page_token",
     "SetRequest": "expires_after_ms durability keep_expiry idempotency_key",
     "SetOperation": "expires_after_ms keep_expiry",
-    "CasOperation": "expires_after_ms",
+    "DeleteIntervalRequest": "continuation request_id",
+    "CasOperation": "expires_after_ms keep_expiry",
     "CommitRequest": "request_id turn within_run idempotency_key",
     "Comparison": "unchanged",
     "AddOperation": "amount expires_after_ms",
@@ -40,7 +41,11 @@ NEUTRAL_FIELDS = {
     "AwaitTurnRequest": "waited_ms",
     "IntervalContent": "rows",
     "SnapshotRequest": "at hold_ms",
-    "SubscribeRequest": "after by_key keys_only late_samples baselines history",
+    "SubscribeRequest": "after by_key keys_only late_samples baselines history position previous",
+    # A name belongs to its user; see subscribers_test.py.
+    "CreateSubscriberRequest": "position request_id",
+    "AcknowledgeRequest": "position",
+    "RemoveSubscriberRequest": "request_id",
     "WatchRequest": "history",
     "ReadChangesRequest": "until hold_ms wait_ms history",
     "SealCollectionRequest": "id",
@@ -53,7 +58,7 @@ NEUTRAL_FIELDS = {
     # The meta range judges the name; see backups_test.py.
     "Backup": "name first_mark last_mark overdue_after_ms running follows problem user "
               "first_report_ms last_report_ms age_ms covers",
-    "BatchRequest": "request_id consistency durability",
+    "BatchRequest": "request_id consistency durability at",
     "BatchOperation": "position",
     "CasRequest": "request_id expires_after_ms keep_expiry idempotency_key",
     "DeleteRequest": "request_id expected_version idempotency_key",
@@ -64,7 +69,7 @@ NEUTRAL_FIELDS = {
     "AcquireRequest": "holder no_wait",
     "ReadRequest": "partition from_offset from_time_ms from_end from_group follow limit "
                    "staleness_max_ms at skip_trimmed at_least_version history "
-                   "all_partitions places "
+                   "all_partitions places positions "
                    "queries accepted_response_types options",  # These three are of Prometheus.
     "TrimRequest": "partition before beyond_end",
     "DescribeRequest": "group at page_token at_version",
@@ -246,17 +251,32 @@ def _history_cases():
         yield Case("TxnService/Snapshot", every(rule, covers("read", **inside)),
                    dict(intervals=[inside, keys]), codes)
         yield Case("ChangeService/Subscribe", rule, keys, codes)
+        yield Case("ChangeService/Subscribe", rule, dict(name="absent", **keys), ("NOT_FOUND",))
+        yield Case("ChangeService/CreateSubscriber", rule, dict(name="new", **keys), OK_OR_VOID)
+        # The first call of a deletion removes nothing.
+        yield Case("KvService/DeleteInterval", every(rule, covers("write", **keys)), keys,
+                   codes if start or end else ("INVALID_ARGUMENT",))
     for prefix, end in ((b"k4", END), (b"k4\xff", END), (END, b"k6"), (b"k", b"l"), (b"\xff", b"")):
         keys, rule = dict(collection="orders", prefix=prefix), covers("read", "orders", prefix, end)
         yield Case("KvService/Scan", rule, keys)
         yield Case("ChangeService/Watch", rule, dict(after=1, **keys))
         yield Case("ChangeService/Subscribe", rule, keys)
+        yield Case("ChangeService/CreateSubscriber", rule, dict(name="new", **keys), OK_OR_VOID)
+        yield Case("KvService/DeleteInterval",
+                   every(rule, covers("write", "orders", prefix, end)), keys)
         yield Case("TxnService/Snapshot", rule, dict(intervals=[keys]))
         yield Case("TxnService/Commit", rule,
                    dict(comparisons=[dict(collection="orders", interval=dict(prefix=prefix))]))
     for key in (START, END):
         yield Case("ChangeService/Watch", on_key("read", "orders", key),
                    dict(collection="orders", key=key, after=1))
+    for collection in ("orders", *ELSEWHERE):
+        sees, named = has("read write manage", collection), dict(collection=collection, name="gone")
+        yield Case("ChangeService/Acknowledge", sees, named, ("INVALID_ARGUMENT",))
+        yield Case("ChangeService/ListSubscribers", either(sees, has("inspect")),
+                   dict(collection=collection))
+        yield Case("ChangeService/RemoveSubscriber", either(sees, has("operate")), named)
+        yield Case("ChangeService/RemoveSubscriber", has("operate"), dict(user="other", **named))
 
 
 def _client_lease_cases():
