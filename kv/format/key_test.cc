@@ -130,6 +130,26 @@ TEST(Row, WithFlagsAndInTheHistoryHasTheDocumentedBytes) {
   EXPECT_EQ(VersionAfter(version, uint64_t{1} << 48), ~uint64_t{0});
 }
 
+TEST(Row, NamesTheTransactionsThatWroteAndDeletedIt) {
+  std::string row = EncodeRowHeader({.version = 1, .lease_id = 7, .transaction = 8}, 1) + "v";
+  EXPECT_EQ(Hex(row),
+            "0112000000000000000100000000000000070000000000000008"
+            "76");
+  MarkDeleted(&row, 9);
+  EXPECT_EQ(Hex(row),
+            "01d2000000000000000100000000000000070000000000000008"
+            "0000000000000009"
+            "76");
+  RowView view;
+  bool deleted = false;
+  ASSERT_TRUE(DecodeHistoryRow(row, &view, &deleted).ok());
+  EXPECT_EQ(view.lease_id, 7u);
+  EXPECT_EQ(view.transaction, 8u);
+  EXPECT_EQ(view.deleted_by, 9u);
+  EXPECT_EQ(view.payload, "v");
+  EXPECT_FALSE(DecodeHistoryRow(row.substr(0, 33), &view, &deleted).ok());
+}
+
 TEST(Row, OfANewerFormatOrCutShortIsDataLoss) {
   const std::string row = EncodeRowHeader({1}, 1) + "v";
   RowView view;
@@ -138,7 +158,7 @@ TEST(Row, OfANewerFormatOrCutShortIsDataLoss) {
   }
   for (int position : {0, 1}) {
     std::string newer = row;
-    newer[position] = 0x10;
+    newer[position] = 0x20;
     EXPECT_EQ(DecodeRow(newer, &view).code(), absl::StatusCode::kDataLoss);
   }
 }

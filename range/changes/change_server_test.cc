@@ -54,7 +54,7 @@ struct Call final : Completion {
     CHECK(result.ParseFromString(std::string(response->body)));
     return result;
   }
-  // Shows each change as "key@version=value".
+  // Shows each change as "key@version=value", followed by what else it says.
   Texts Changes() const {
     change::v1::SubscribeResponse decoded;
     CHECK(decoded.ParseFromString(As<ChangesResult>().changes()));
@@ -62,6 +62,9 @@ struct Call final : Completion {
     for (const auto& one : decoded.changes()) {
       texts.push_back(
           absl::StrCat(one.key(), "@", one.version(), "=", one.deleted() ? kDeleted : one.value()));
+      if (one.expired()) texts.back() += " expired";
+      if (one.transaction() != 0) texts.back() += " in a transaction";
+      if (one.has_previous()) texts.back() += " after " + one.previous().value();
     }
     return texts;
   }
@@ -107,6 +110,10 @@ struct Bench {
     close.mutable_hold()->set_holder(1);
     close.mutable_hold()->set_from(from);
     close.mutable_hold()->set_duration_ms(1000);
+    close.set_indexes(indexes);
+    Close(close);
+  }
+  void Close(const storage::v1::CloseCommand& close) {
     kv::Command command;
     command.version = scope.floor + 1;
     command.body = close.SerializeAsString();
@@ -114,9 +121,10 @@ struct Bench {
     Applied();
   }
   // Applies one command. With a version in the header, it stands for a resolve.
-  void Write(const std::map<std::string, std::string>& rows, kv::RowHeader header = {}) {
+  void Write(const std::map<std::string, std::string>& rows, kv::RowHeader header = {},
+             uint64_t attempt = 0) {
     if (header.version == 0) header.version = scope.floor + 1;
-    auto writer = std::make_unique<kv::RowWriter>(scope, scope.floor + 1, &batch);
+    auto writer = std::make_unique<kv::RowWriter>(scope, scope.floor + 1, &batch, attempt);
     for (const auto& [key, value] : rows) {
       if (value != kDeleted) {
         CHECK(writer->Put(key, header, value).ok());
@@ -162,6 +170,7 @@ struct Bench {
     read.set_from_version(from.version);
     read.set_from_key(from.key);
     read.set_bytes_wanted(100);
+    read.set_previous(previous);
     read.set_wait_us(300'000);
     return Submit(kv::Operation::kChanges, read.SerializeAsString());
   }
@@ -178,6 +187,17 @@ struct Bench {
     if (!call.done()) Run(kWaitMax);
     return call;
   }
+  // Reads all changes above a version.
+  Texts After(uint64_t version, const std::string& start = "", const std::string& end = "") {
+    Texts all;
+    for (auto next = ChangePosition::After(version); next.version <= asked->state.floor;) {
+      const Call& call = Await(Read(next, start, end));
+      for (const std::string& text : call.Changes()) all.push_back(text);
+      const auto result = call.As<ChangesResult>();
+      next = {result.next_version(), result.next_key()};
+    }
+    return all;
+  }
   bool Changed(const Call& watch) { return Await(watch).As<WatchResult>().changed(); }
 
   kv::MemoryEngine engine;
@@ -192,6 +212,8 @@ struct Bench {
   consensus::ClockReading now;
   uint64_t clock = 0;
   bool stalled = false;
+  bool indexes = false;   // Holds begin a change index.
+  bool previous = false;  // Reads ask for previous values.
   std::deque<Call> calls;
   std::map<ChangePosition, std::string> written;
 };
@@ -230,6 +252,7 @@ TEST(Changes, ComeOnceAndInOrderWithAnyLimitsWhileWritesGoOn) {
     if (seed & 4) options.slice_rows = 1;
     if (seed & 8) options.answer_bytes_max = 20;
     Bench bench(options);
+    bench.indexes = (seed & 16) != 0;
     bench.Hold(10);
     std::mt19937 random(seed);
     Reader readers[3];
@@ -337,6 +360,120 @@ TEST(Changes, AreRefusedBeyondTheLimitAndWhileTheEngineIsStalled) {
   EXPECT_EQ(bench.Read({11, ""}).response.value().outcome, Outcome::kOverloaded);
   EXPECT_FALSE(first.done());
   EXPECT_EQ(bench.Await(first).response.value().outcome, Outcome::kOverloaded);
+}
+
+ChangeOptions WithRing(uint64_t bytes) {
+  ChangeOptions options;
+  options.ring_bytes = bytes;
+  return options;
+}
+
+struct IndexedBench : Bench {
+  explicit IndexedBench(uint64_t ring_bytes = 0) : Bench(WithRing(ring_bytes)) {
+    indexes = true;
+    Hold(10);
+  }
+  void Fill(const std::string& prefix, int keys) {
+    for (int i = 0; i < keys; ++i) Set(absl::StrCat(prefix, i), "v");
+  }
+  uint64_t steps() const { return server.counters().rows_searched; }
+};
+
+TEST(ChangeIndex, MakesAResumeCostWhatHasChanged) {
+  IndexedBench bench;
+  bench.Fill("k", 5000);
+  bench.Write({{"k17", kDeleted}, {"k4000", "2"}, {"new", "1"}});
+  EXPECT_EQ(bench.After(5011), Texts({"k17@5012=deleted", "k4000@5012=2", "new@5012=1"}));
+  EXPECT_LT(bench.steps(), 100u);
+}
+
+TEST(ChangeIndex, DoesNotMakeANarrowIntervalPayForABusyRange) {
+  IndexedBench bench;
+  bench.Fill("k", 5000);
+  bench.Set("quiet", "1");
+  EXPECT_EQ(bench.After(11, "q", "r"), Texts{"quiet@5012=1"});
+  EXPECT_LT(bench.steps(), 600u);
+}
+
+TEST(ChangeIndex, GivesALongBacklogInSeveralSearches) {
+  IndexedBench bench;
+  bench.Fill("k", 12'000);
+  const uint64_t first = bench.scope.floor;
+  Texts expected;
+  for (int i = 0; i < 3000; ++i) {
+    const std::string key = absl::StrCat("k", i % 2000);
+    bench.Write({{key, "2"}, {key + "+", "2"}, {key + "++", "2"}});
+  }
+  for (const auto& [position, text] : bench.written) {
+    if (position.version > first) expected.push_back(text);
+  }
+  EXPECT_EQ(bench.After(first), expected);
+  EXPECT_LT(bench.steps(), 20 * expected.size());
+}
+
+TEST(ChangeIndex, IsNotTrustedForVersionsBeforeItsBeginning) {
+  Bench bench(WithRing(0));
+  bench.Hold(10);
+  bench.Set("a", "1");
+  bench.indexes = true;
+  bench.Hold(10);
+  bench.Set("b", "1");
+  EXPECT_EQ(bench.After(11), Texts({"a@12=1", "b@14=1"}));
+}
+
+TEST(ChangeIndex, IsNotTrustedAcrossASplitOrAMerge) {
+  IndexedBench bench;
+  bench.Write({{"a", "1"}, {"x", "1"}});
+  bench.window.Split(3, bench.scope.floor, &bench.batch);
+  bench.scope.end = "m";
+  bench.Applied();
+  kv::Window window;
+  ASSERT_TRUE(window.Load(3, bench.engine).ok());
+  FakeReplica child = bench.replica;
+  child.state.range_id = 3;
+  child.state.start = std::exchange(child.state.end, "");
+  child.state.changes = nullptr;
+  child.state.window = &window;
+  ASSERT_TRUE(kv::RowWriter(child.state, 14, &bench.batch).Put("y", {14}, "1").ok());
+  child.state.floor = 14;
+  ASSERT_TRUE(bench.batch.Commit().ok());
+  EXPECT_EQ(bench.After(11), Texts{"a@12=1"});
+  bench.asked = &child;
+  EXPECT_EQ(bench.After(11, "m"), Texts({"x@12=1", "y@14=1"}));
+  EXPECT_EQ(bench.After(13, "m"), Texts{"y@14=1"});
+
+  bench.server.Forget(RangeId(3));
+  bench.window.Merge(bench.scope, window, 14, &bench.batch);
+  bench.scope.end = "";
+  bench.scope.floor = 14;
+  bench.Applied();
+  bench.Set("z", "1");
+  bench.asked = &bench.replica;
+  EXPECT_EQ(bench.After(13), Texts({"y@14=1", "z@16=1"}));
+}
+
+TEST(Changes, SayTheSameOfPreviousValuesTransactionsAndExpiriesInRingAndRows) {
+  // A ring has previous values only from the first request on.
+  for (const int source : {0, 1, 2}) {
+    SCOPED_TRACE(source);
+    IndexedBench bench(source == 0 ? 0 : 1 << 20);
+    bench.previous = true;
+    if (source == 1) bench.After(10);
+    bench.Write({{"a", "1"}, {"b", "1"}, {"c", "1"}}, {0, 14, 0});
+    bench.Write({{"a", kDeleted}, {"d", ""}}, {}, /*attempt=*/7);
+    bench.Set("b", "2");
+    storage::v1::CloseCommand close;
+    for (const char* key : {"a", "b", "c", "c", "d"}) close.add_expired(key);
+    bench.Close(close);
+    bench.Write({{"c", "3"}, {"d", "3"}});
+    const uint64_t reads = bench.server.counters().history_reads;
+    EXPECT_EQ(bench.After(12),
+              Texts({"a@13=deleted in a transaction after 1", "d@13= in a transaction",
+                     "b@14=2 after 1", "c@15=deleted expired after 1", "c@16=3", "d@16=3 after "}));
+    EXPECT_EQ(bench.server.counters().history_reads == reads, source == 1);
+    bench.previous = false;
+    EXPECT_EQ(bench.After(14), Texts({"c@15=deleted expired", "c@16=3", "d@16=3"}));
+  }
 }
 
 TEST(Watch, ReportsEarlierWritesAndDeletions) {
@@ -466,11 +603,6 @@ struct ItemBench : Bench {
   explicit ItemBench(uint64_t ring_bytes) : Bench(WithRing(ring_bytes)) {
     scope.item_type = &type;
     Hold(10);
-  }
-  static ChangeOptions WithRing(uint64_t bytes) {
-    ChangeOptions options;
-    options.ring_bytes = bytes;
-    return options;
   }
   // Silently replaces the rows from `first` to `last` by one, or by none if `parts` is empty.
   void Join(const std::string& first, const std::string& last, uint64_t version,

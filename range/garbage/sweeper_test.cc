@@ -112,6 +112,27 @@ TEST_F(SweeperTest, ExpiredRowsGoAlthoughAllStoresRestartDuringTheSweep) {
   ExpectEqualAndSilent();
 }
 
+// [T-123] Passes alone would come only every 20 seconds.
+TEST_F(SweeperTest, ASubscribersRangeDeletesExpiredRowsSoonAlsoUnderANewLeader) {
+  for (int i = 0; i < 2000; ++i) Set("m" + std::to_string(i));
+  Set("lasting", 600'000);
+  storage::v1::CloseCommand close;
+  close.set_indexes(true);
+  close.mutable_hold()->set_duration_ms(600'000);
+  close.mutable_hold()->mutable_readers()->set_subscriptions(1);
+  Call(kv::Operation::kClose, "", close.SerializeAsString());
+  cluster_.RunFor(8000);
+  Set("brief", 100);
+  Set("inherited", 8000);
+  cluster_.RunFor(500);
+  EXPECT_EQ(Rows(kv::kDataSpace), 2002);
+  ASSERT_TRUE(MergeSteps(&cluster_).Lead(kRange, cluster_.Leader(kRange) % 3 + 1));
+  cluster_.RunFor(8000);
+  EXPECT_EQ(Rows(kv::kDataSpace), 2001);
+  EXPECT_EQ(Rows(kv::kHistorySpace), 2);
+  EXPECT_TRUE(cluster_.Converges(kRange));
+}
+
 // A pass takes five seconds here, and each leader has two.
 TEST_F(SweeperTest, GarbageAtBothEndsGoesAlthoughNoLeaderStaysForAWholePass) {
   for (int i = 0; i < 2000; ++i) Set("m" + std::to_string(i));
