@@ -166,6 +166,9 @@ constexpr const char* kNames[] = {
     "[T-96] a summary that was outdated",
     "[T-67] a commit that won in its turn",
     "[T-71] a turn that reserved its key",
+    "[T-122] a previous value that had expired",
+    "[T-123] an expiry delivered to a subscriber",
+    "[T-125] a name taken over behind an acknowledged position",
 };
 static_assert(sizeof(kNames) / sizeof(kNames[0]) == kSituations, "one name for each");
 

@@ -175,6 +175,9 @@ enum class Situation : uint8_t {
   kSummaryOutdated,
   kWonInATurn,
   kKeyReserved,
+  kExpiredValueReplaced,
+  kExpiryDelivered,
+  kNameTakenOver,
   kCount,
 };
 

@@ -80,6 +80,7 @@ struct Op {
   std::vector<Fact> refuted;       // If there are any, at least one of them was false.
   std::optional<uint64_t> offset;  // The commit has appended an event, which holds `what`.
   std::string queue;               // A loser may wait for its turn here.
+  bool is_transaction = false;     // Its changes carry a number that no others have.
 };
 
 // A record of the one partition that commits append to.
@@ -89,10 +90,14 @@ struct Event {
   std::string what;
 };
 
+// It says nothing of the optional fields that are not set.
 struct Change {
   uint64_t version = 0;
   Fact fact;
   RealTime heard = kNever;
+  bool expired = false;  // It deletes a value that has expired.
+  std::optional<uint64_t> transaction{};
+  std::optional<Fact> previous{};
 };
 
 // Claims to list every change of the span in (after, mark]. Streams, quiet watches and the rows of
@@ -104,6 +109,8 @@ struct Feed {
   uint64_t mark = 0;
   RealTime marked = kNever;  // When the mark was heard.
   std::vector<Change> changes{};
+  // The claim also covers the deletions of the values that expire above this version.
+  uint64_t origin = kNoVersion;
 };
 
 struct LeaseLife {

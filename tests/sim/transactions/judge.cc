@@ -64,6 +64,7 @@ class Trial {
     for (const auto& [key, timeline] : timelines_) OrderWrites(timeline);
     for (const auto& [key, timeline] : timelines_) CheckAdds(timeline);
     CheckEvents(done);
+    for (const Feed& feed : journal_.feeds) CheckExpiries(feed);
     for (const Feed& feed : journal_.feeds) CheckFeed(feed);
     for (const size_t op : done) CheckReads(op);
     for (const size_t op : done) OrderByRealTime(op, done);
@@ -180,29 +181,90 @@ class Trial {
     }
   }
 
+  void FailChange(const Feed& feed, const Change& change, const std::string& fault) {
+    FailAt("Changes",
+           absl::StrCat(feed.what, " lists ", ToString(change.fact), " at ",
+                        VersionText(change.version), " ", fault),
+           change.fact.key, change.version);
+  }
+
+  // [T-123] An expired value is deleted at most once, and before the key's next write. Only the
+  // feeds tell at which version, so they must agree.
+  void CheckExpiries(const Feed& feed) {
+    for (const Change& change : feed.changes) {
+      if (!change.expired) continue;
+      const Timeline& timeline = timelines_.at(change.fact.key);
+      const State& state = timeline[StateAt(timeline, change.version, false)];
+      if (state.cause != Cause::kExpiry || change.fact.present) {
+        FailChange(feed, change, "as expired, although no value has just expired");
+      } else if (const uint64_t first = deleted_at_.emplace(&state, change.version).first->second;
+                 first != change.version) {
+        FailChange(feed, change, "as expired, which it also is at " + VersionText(first));
+      }
+    }
+  }
+
+  // Returns kNoVersion unless this is the expiry of a value whose deletion somebody has seen.
+  uint64_t DeletedAt(const State& state) const {
+    const auto found = deleted_at_.find(&state);
+    return found == deleted_at_.end() ? kNoVersion : found->second;
+  }
+
+  // [T-122] The change has brought about the state at `i`, or has deleted its expired value.
+  void CheckPrevious(const Feed& feed, const Change& change, const Timeline& timeline, size_t i) {
+    const State& before = timeline[i - 1];
+    Fact expected = before.row;
+    const State* const expiry = change.expired                   ? &timeline[i]
+                                : before.cause == Cause::kExpiry ? &before
+                                                                 : nullptr;
+    if (expiry != nullptr) {
+      const bool is_shown = expiry->from > feed.origin && DeletedAt(*expiry) >= change.version;
+      expected = is_shown ? (expiry - 1)->row : expiry->row;
+    } else if (before.guessed && change.previous->present) {
+      expected = timeline[i - 2].row;
+    }
+    if (Holds(*change.previous, {.row = expected})) return;
+    FailChange(feed, change,
+               absl::StrCat("after ", ToString(*change.previous), " instead of ",
+                            ToString(expected), ", with the origin ", VersionText(feed.origin)));
+  }
+
+  void CheckTransaction(const Feed& feed, const Change& change, const State& state) {
+    const uint64_t number = *change.transaction;
+    bool fits = number == 0;
+    if (state.cause == Cause::kWrite && journal_.ops[state.op].is_transaction) {
+      fits = number != 0 && numbers_.emplace(state.op, number).first->second == number &&
+             numbered_.emplace(number, state.op).first->second == state.op;
+    }
+    if (!fits) FailChange(feed, change, absl::StrCat("with the wrong transaction ", number));
+  }
+
   void CheckFeed(const Feed& feed) {
     std::set<const State*> listed;
     for (const Change& change : feed.changes) {
       ++verdict_.changes;
       Timeline& timeline = timelines_.at(change.fact.key);
-      State& state = timeline[StateAt(timeline, change.version, false)];
-      if (state.from != change.version || !Holds(change.fact, state) ||
-          state.cause == Cause::kExpiry || change.heard < state.not_before ||
-          !feed.span.Has(change.fact.key) || !listed.insert(&state).second) {
+      const size_t at = StateAt(timeline, change.version, false);
+      State& state = timeline[at];
+      if ((change.expired ? DeletedAt(state) : state.from) != change.version ||
+          !Holds(change.fact, state) || (state.cause == Cause::kExpiry) != change.expired ||
+          change.heard < state.not_before || !feed.span.Has(change.fact.key) ||
+          !listed.insert(&state).second) {
         return FailAt(Blame(change.fact, "Changes"),
                       absl::StrCat(feed.what, " wrongly lists ", ToString(change.fact), " at ",
                                    VersionText(change.version)),
                       change.fact.key, change.version);
       }
       state.known_by = std::min(state.known_by, change.heard);
+      if (change.previous) CheckPrevious(feed, change, timeline, at);
+      if (change.transaction) CheckTransaction(feed, change, state);
     }
     for (const auto& [key, timeline] : timelines_) {
       if (!feed.span.Has(key)) continue;
       for (size_t i = 1; i < timeline.size() && timeline[i].from <= feed.mark; ++i) {
         const State& state = timeline[i];
         const bool late = state.cause == Cause::kWrite && state.not_before > feed.marked;
-        if (!late && (listed.count(&state) != 0 || !IsChangeAfter(timeline, i, feed.after)))
-          continue;
+        if (!late && (listed.count(&state) != 0 || !IsOwed(timeline, i, feed))) continue;
         return FailAt("Changes",
                       absl::StrCat(feed.what, " is complete from ", VersionText(feed.after), " to ",
                                    VersionText(feed.mark), " without the ", ToString(state)),
@@ -211,11 +273,16 @@ class Trial {
     }
   }
 
-  static bool IsChangeAfter(const Timeline& timeline, size_t i, uint64_t after) {
+  // The state at `i` begins at or below the feed's mark.
+  bool IsOwed(const Timeline& timeline, size_t i, const Feed& feed) const {
     const State& state = timeline[i];
-    if (!state.guessed) return state.cause != Cause::kExpiry && state.from > after;
+    if (state.cause == Cause::kExpiry) {
+      const uint64_t deleted = DeletedAt(state);
+      return state.from > feed.origin && deleted > feed.after && deleted <= feed.mark;
+    }
+    if (!state.guessed) return state.from > feed.after;
     const bool happened = i + 1 == timeline.size() || timeline[i + 1].from > state.from;
-    return happened && timeline[i - 1].from >= after;
+    return happened && timeline[i - 1].from >= feed.after;
   }
 
   void CheckReads(size_t position) {
@@ -316,6 +383,9 @@ class Trial {
   std::set<std::string> murky_;
   std::map<const State*, size_t> events_;          // Numbers the states that no operation wrote.
   std::map<size_t, std::vector<Choice>> choices_;  // The key is the operation.
+  std::map<const State*, uint64_t> deleted_at_;    // The keys are expiries.
+  std::map<size_t, uint64_t> numbers_;   // Maps transactions to the numbers in their changes.
+  std::map<uint64_t, size_t> numbered_;  // Its inverse.
   Precedence graph_;
   Verdict verdict_;
 };

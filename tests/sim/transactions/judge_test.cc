@@ -139,6 +139,67 @@ TEST_F(JudgeTest, FindsMissingAndDoubledChanges) {
   EXPECT_EQ(Broken(), "Changes");
 }
 
+TEST_F(JudgeTest, FindsExpiriesThatAreEarlyDoubledMissingOrOfALiveKey) {
+  Commit(0, kMs, {{"x", "1", 2}});
+  Commit(10, 6 * kMs, {{"x", "2"}});
+  const Feed whole{"a stream", {}, kMs, 5 * kMs, 20, {{4 * kMs, {"x"}, 20, true}}, kMs};
+  Feed& feed = journal_.feeds.emplace_back(whole);
+  EXPECT_EQ(Broken(), "");
+  for (const uint64_t version : {3 * kMs - 1, 6 * kMs, 7 * kMs}) {
+    feed.changes[0].version = version;
+    EXPECT_EQ(Broken(), "Changes");
+  }
+  feed = whole;
+  feed.changes[0].expired = false;
+  EXPECT_EQ(Broken(), "Changes");
+  feed = whole;
+  feed.changes.push_back({5 * kMs, {"x"}, 20, true});
+  EXPECT_EQ(Broken(), "Changes");
+  feed.changes.clear();
+  EXPECT_EQ(Broken(), "");
+  journal_.feeds.push_back(whole);
+  EXPECT_EQ(Broken(), "Changes");
+  feed.origin = feed.after = 3 * kMs;
+  EXPECT_EQ(Broken(), "");
+}
+
+TEST_F(JudgeTest, FindsAPreviousValueThatTheSubscriberDidNotHave) {
+  Commit(0, kMs, {{"x", "1", 2}});
+  Commit(10, 6 * kMs, {{"x", "2"}});
+  const Change write{6 * kMs, Row("x", "2", 6 * kMs), 20, false, {}, Row("x", "1", kMs)};
+  Feed& feed = journal_.feeds.emplace_back(Feed{"a stream", {}, kMs, 6 * kMs, 20, {write}, kMs});
+  EXPECT_EQ(Broken(), "");
+  feed.origin = feed.after = 3 * kMs;
+  EXPECT_EQ(Broken(), "Changes");
+  feed.changes[0].previous = Fact{"x"};
+  EXPECT_EQ(Broken(), "");
+  feed.origin = kMs;
+  EXPECT_EQ(Broken(), "Changes");
+  feed.changes.push_back({4 * kMs, {"x"}, 20, true, {}, write.previous});
+  EXPECT_EQ(Broken(), "");
+  feed.changes[0] = write;
+  EXPECT_EQ(Broken(), "Changes");
+}
+
+TEST_F(JudgeTest, FindsTransactionsThatAreDividedJoinedOrUnnamed) {
+  Commit(0, 7, {{"x", "1"}, {"y", "1"}}).is_transaction = true;
+  Op& other = Commit(0, 7, {{"z", "1"}});
+  Feed& feed = journal_.feeds.emplace_back(Feed{"a stream", {}, 5, 7, 20});
+  const auto with = [&](uint64_t x, uint64_t y, uint64_t z) {
+    feed.changes = {{7, Row("x", "1", 7), 20, false, x},
+                    {7, Row("y", "1", 7), 20, false, y},
+                    {7, Row("z", "1", 7), 20, false, z}};
+    return Broken();
+  };
+  EXPECT_EQ(with(3, 3, 0), "");
+  EXPECT_EQ(with(3, 4, 0), "Changes");
+  EXPECT_EQ(with(0, 0, 0), "Changes");
+  EXPECT_EQ(with(3, 3, 4), "Changes");
+  other.is_transaction = true;
+  EXPECT_EQ(with(3, 3, 4), "");
+  EXPECT_EQ(with(3, 3, 3), "Changes");
+}
+
 TEST_F(JudgeTest, FindsARunThatSawHalfACommit) {
   Commit(0, 7, {{"index", "1"}, {"row", "1"}});
   Commit(10, 9, {{"index", "2"}, {"row"}});

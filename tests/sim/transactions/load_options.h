@@ -38,6 +38,7 @@ struct LoadOptions {
   int actions = 3;  // This many follow each other for each client of a burst.
   RealTime burst_interval_mean = 250 * kMillisecond;
   int subscribers = 1;
+  bool named = false;  // Two more subscribers take one name from each other. It needs `retention`.
   double repeated = 0.2;  // This share of the writes goes to two nodes.
   double expiring = 0.3;  // This share of the sets of free keys has a time to live.
   RealTime ttl_mean = 30 * kMillisecond;

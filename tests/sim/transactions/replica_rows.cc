@@ -8,6 +8,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -16,6 +17,7 @@
 #include "absl/strings/str_cat.h"
 #include "api/route/full_key.h"
 #include "kv/format/key.h"
+#include "kv/history/change_index.h"
 #include "kv/history/window.h"
 #include "kv/locks/lock_rows.h"
 #include "kv/range_state/range_rows.h"
@@ -37,8 +39,35 @@ void ForEachRow(const kv::Engine& engine, const RangeDescriptor& range, char spa
   }
 }
 
+// [T-121] The index must list the changes that the rows show, and no others.
+void CheckIndex(const kv::Engine& engine, uint64_t range_id, uint64_t indexed_since,
+                const Feed& feed, Stage* stage) {
+  const uint64_t after = std::max(indexed_since, feed.after);
+  if (indexed_since == 0 || after >= feed.mark) return;
+  std::set<std::pair<uint64_t, std::string>> changed;
+  for (const Change& change : feed.changes) {
+    if (change.version > after && change.version <= feed.mark)
+      changed.emplace(change.version, change.fact.key);
+  }
+  std::set<std::pair<uint64_t, std::string>> listed;
+  const kv::KeySpan span = kv::ChangeIndexSpan(range_id, after + 1, feed.mark + 1);
+  const auto rows = engine.NewIterator(span.begin, span.end);
+  const auto add = [&](absl::string_view key) {
+    if (feed.span.Has(std::string(key)))
+      listed.emplace(kv::VersionOfIndexRow(rows->key()), std::string(key));
+  };
+  for (rows->Seek(span.begin); rows->Valid(); rows->Next())
+    CHECK(kv::ForEachIndexedKey(rows->key(), rows->value(), add).ok());
+  stage->totals["changes found in the indexes of replicas"] += listed.size();
+  if (listed == changed) return;
+  stage->Violate("Changes",
+                 absl::StrCat("the index of ", feed.what, " has ", listed.size(),
+                              " changes, which differ from the ", changed.size(), " of its rows"));
+}
+
 // `feed` comes without changes.
-void JournalRows(const kv::Engine& engine, const RangeDescriptor& range, Feed feed, Stage* stage) {
+void JournalRows(const kv::Engine& engine, const RangeDescriptor& range, uint64_t indexed_since,
+                 Feed feed, Stage* stage) {
   Op state;
   state.what = feed.what;
   state.fate = Op::Fate::kDone;
@@ -63,8 +92,10 @@ void JournalRows(const kv::Engine& engine, const RangeDescriptor& range, Feed fe
     CHECK(kv::DecodeHistoryKey(key, &user_key, &until).ok());
     CHECK(kv::DecodeHistoryRow(bytes, &row, &deleted).ok());
     add(user_key, row, until);
-    if (deleted && until > feed.after) feed.changes.push_back({until, {user_key}});
+    if (deleted && until > feed.after)
+      feed.changes.push_back({until, {user_key}, kNever, row.ExpiredAt(until)});
   });
+  CheckIndex(engine, range.range_id(), indexed_since, feed, stage);
   stage->AddAbsent(feed.span, &state.facts);
   stage->journal.ops.push_back(std::move(state));
   stage->journal.feeds.push_back(std::move(feed));
@@ -111,7 +142,8 @@ void JournalReplicas(int node, Stage* stage) {
       if (lock.exclusive() && lock.committed_at() == 0)
         feed.mark = std::min(feed.mark, lock.vote().version() - 1);
     }
-    if (feed.after <= feed.mark) JournalRows(engine, range, std::move(feed), stage);
+    if (feed.after <= feed.mark)
+      JournalRows(engine, range, window.indexed_since(), std::move(feed), stage);
   }
 }
 

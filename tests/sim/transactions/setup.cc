@@ -42,7 +42,7 @@ LoadOptions DrawLoad(Random* random) {
   load.await_garbage = random->Chance(0.1);
   load.pause_mean = (100 * kMicrosecond) << random->Below(8);
   load.events = random->Chance(0.3);
-  random->Next();  // Skipping a number keeps the options that known seeds draw.
+  load.named = random->Chance(0.6) && load.retention && !load.upgrade;
   return load;
 }
 
@@ -59,6 +59,7 @@ void LeaveOut(const SimulationOptions& options, Setup* setup) {
   LoadOptions& load = setup->load;
   for (const Actions::Kind& kind : Actions::Kinds()) consider(kind.name, &(load.mix.*kind.weight));
   consider("subscribers", &load.subscribers);
+  consider("named", &load.named);
   consider("repeated", &load.repeated);
   consider("expiring", &load.expiring);
   consider("events", &load.events);
@@ -83,6 +84,7 @@ void Reconcile(Setup* setup) {
     cluster.cluster_version = range::kOldestClusterVersion;
     load.real_time_order = plan.store_losses = plan.decommissions = false;
   }
+  if (load.upgrade || !load.retention) load.named = false;
   cluster.front.history.permit_duration = cluster.store.lease_duration;
   if (load.real_time_order) {
     load.clock_offset_max = std::min(load.clock_offset_max, 20 * kMillisecond);

@@ -41,7 +41,9 @@ std::map<std::string, Sightings> CollectSightings(const Journal& journal) {
     for (const Change& change : feed.changes) {
       Sightings& seen = all[change.fact.key];
       if (change.fact.value) seen.versions.emplace(*change.fact.value, change.version);
-      if (!change.fact.present) seen.deletions.insert(change.version);
+      if (!change.fact.present && !change.expired) seen.deletions.insert(change.version);
+      if (change.previous && change.previous->present)
+        seen.versions.emplace(*change.previous->value, *change.previous->version);
     }
   }
   return all;

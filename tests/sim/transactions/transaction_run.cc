@@ -26,6 +26,7 @@
 #include "tests/sim/transactions/replica_rows.h"
 #include "tests/sim/transactions/setup.h"
 #include "tests/sim/transactions/subscriber.h"
+#include "tests/sim/transactions/subscriber_name.h"
 
 namespace rasputin::sim::transactions {
 
@@ -75,6 +76,7 @@ class TransactionRun {
   Actions actions_{&stage_, &reader_, &writer_};
   Meddler meddler_{&stage_, &promises_, setup_.plan};
   ProtocolWatch watch_;
+  SubscriberName name_{&stage_};
   std::deque<Subscriber> subscribers_;
   std::optional<Nemesis> nemesis_;
   std::optional<StoreFates> fates_;
@@ -181,8 +183,10 @@ void TransactionRun::Disturb() {
   nemesis_->Start();
   meddler_.Start();
   if (setup_.load.upgrade) Upgrade();
-  for (int i = 0; i < setup_.load.subscribers; ++i) {
-    Subscriber* subscriber = &subscribers_.emplace_back(&stage_, &reader_, &promises_);
+  if (setup_.load.named) name_.Create();
+  for (int i = setup_.load.named ? -2 : 0; i < setup_.load.subscribers; ++i) {
+    Subscriber* subscriber =
+        &subscribers_.emplace_back(&stage_, &reader_, &promises_, i < 0 ? &name_ : nullptr);
     // Until a late one comes, the windows may be closed.
     stage_.After(stage_.random.Chance(0.3) ? stage_.random.Between(0, length_) : 0,
                  [subscriber] { subscriber->Start(); });
@@ -225,7 +229,7 @@ void TransactionRun::ReadEverything() {
     });
   });
   for (Subscriber& subscriber : subscribers_) {
-    stage_.Await([&] { return subscriber.mark() >= end ? "" : "a subscriber does not catch up"; });
+    stage_.Await([&] { return subscriber.Lack(end); });
     subscriber.Stop();
   }
 }

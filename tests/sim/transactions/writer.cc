@@ -252,6 +252,7 @@ const Op& Writer::Submit(const std::string& kind, Plan plan, Done done) {
   }
   op->reads = Op::Reads::kBefore;
   op->writes = plan.operations.writes;
+  op->is_transaction = plan.method == Rpc::kTxnCommit || LeaseOf(plan) != 0;
   AddConditions(plan, op);
   if (op->writes.empty() && plan.otherwise.writes.empty()) plan.without_id = true;
   if (!plan.without_id) request->id = NextId();
