@@ -185,8 +185,9 @@ TEST_F(DirectScanBesideAFrontEnd, GivesTheBytesOfTheUsualWayOrNothing) {
 
 TEST_F(DirectScan, LeavesUnusualRequestsToTheLoopWithoutReading) {
   const std::string plain = request_.SerializeAsString();
-  for (const char* const field : {"\x20\x02", "\x48\x01", "\x50\x01", "\x58\x01", "\x60\x01",
-                                  "\x68\x01", "\x70\x01", "\xa8\x05\x01", "\x0a\x01x", "\x12"}) {
+  for (const char* const field :
+       {"\x20\x02", "\x48\x01", "\x50\x01", "\x58\x01", "\x60\x01", "\x68\x01", "\x70\x01",
+        "\x80\x01\x01", "\xa8\x05\x01", "\xb0\x05\x01", "\x0a\x01x", "\x12"}) {
     EXPECT_EQ(Serve(plain + field), std::nullopt) << testing::PrintToString(field);
   }
   for (const std::string& end :
