@@ -14,6 +14,7 @@
 #include "absl/strings/string_view.h"
 #include "kv/format/key.h"
 #include "kv/history/change_index.h"
+#include "kv/history/change_sink.h"
 #include "kv/history/row_reader.h"
 #include "kv/history/row_writer.h"
 #include "kv/history/window.h"
@@ -146,6 +147,9 @@ absl::Status DeleteIfExpired(const RangeScope& scope, absl::string_view key, uin
   if (absl::Status status = DecodeRow((*head)->bytes, &row); !status.ok()) return status;
   if (!scope.window->Indexes(version)) {
     if (!row.ExpiredAt(scope.window->Horizon(version))) return absl::OkStatus();
+    // A subscriber whose protected timestamp has lapsed must not pass this unawares.
+    if (scope.changes != nullptr && scope.window->indexed_since() != 0)
+      scope.changes->OnChange(key, {{version}, ""}, /*deleted=*/true, /*before=*/"");
     batch->Delete(std::move(data_key));
     if (scope.removal_version != nullptr)
       *scope.removal_version = std::max(*scope.removal_version, row.expires);

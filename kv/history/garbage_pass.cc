@@ -152,16 +152,22 @@ bool WantsExpiryQueue(const RangeScope& scope) {
   if (!scope.window->Indexes(scope.floor)) return false;
   const WindowState& state = *StateOf(scope);
   const auto has_subscribers = [](const auto& hold) { return hold.readers().subscriptions() > 0; };
-  return state.row.expiring_until() != 0 &&
-         (state.expiries.has_value() || std::ranges::any_of(state.row.holds(), has_subscribers));
+  return state.expiries.has_value() || std::ranges::any_of(state.row.holds(), has_subscribers);
 }
 
-void SizeExpiryQueue(const RangeScope& scope, uint64_t bytes_max) {
+bool SizeExpiryQueue(const RangeScope& scope, uint64_t bytes_max) {
   WindowState* const state = StateOf(scope);
-  if (state == nullptr) return;
-  if (bytes_max == 0) return state->expiries.reset();
+  if (state == nullptr) return false;
+  if (bytes_max == 0) {
+    state->expiries.reset();
+    return false;
+  }
   if (!state->expiries.has_value()) state->expiries.emplace();
   state->expiries->Resize(bytes_max);
+  if (state->row.expiring_until() != 0) return true;
+  state->expiries->BeginFill();  // No pass has to look for rows that do not exist.
+  state->expiries->EndFill();
+  return false;
 }
 
 GarbagePass::Slice GarbagePass::TakeExpired(const RangeScope& scope, uint64_t clock) {

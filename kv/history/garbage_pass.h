@@ -31,8 +31,9 @@ uint64_t TakeStepsWritten(const RangeScope& scope);
 
 // [T-123] Returns whether the leader should know which rows of the range expire next.
 bool WantsExpiryQueue(const RangeScope& scope);
-// Gives the range such a queue of this size, or with 0 takes it away.
-void SizeExpiryQueue(const RangeScope& scope, uint64_t bytes_max);
+// Gives the range such a queue of this size, or with 0 takes it away. Returns whether it has one
+// now, and also rows that expire.
+bool SizeExpiryQueue(const RangeScope& scope, uint64_t bytes_max);
 
 class GarbagePass {
  public:

@@ -98,8 +98,7 @@ void Sweeper::Look(const ClockReading& now) {
     if (scope.window->empty()) continue;
     const uint64_t steps = kv::TakeStepsWritten(scope);
     const bool queues = replicas_->Leads(range) && kv::WantsExpiryQueue(scope);
-    kv::SizeExpiryQueue(scope, queues ? queue_bytes : 0);
-    queues_ += queues;
+    queues_ += kv::SizeExpiryQueue(scope, queues ? queue_bytes : 0);
     if (!replicas_->Leads(range)) continue;
     steps_written += steps;
     const bool is_due = kv::IsSweepDue(scope, clock_) || !FirstClose(now, *replica).empty();

@@ -76,7 +76,7 @@ class Sweeper {
   std::set<RangeId> known_;                       // The ranges of `due_` and `sweeps_`.
   consensus::Instant looked_at_;
   uint64_t clock_ = 0;   // The time of the last look, as a version.
-  uint64_t queues_ = 0;  // This many ranges had a queue of expiries then.
+  uint64_t queues_ = 0;  // This many ranges needed memory for their expiries then.
   consensus::Instant sliced_at_;
   uint64_t steps_written_per_ms_ = 0;
   uint64_t rows_swept_ = 0;

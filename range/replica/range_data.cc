@@ -181,6 +181,7 @@ VersionSummary RangeData::Summarize() const {
     storage::v1::CloseResult state;
     CHECK(state.ParseFromString(std::string(window_.Describe(scope_.floor))));
     summary.retention_ms = state.window().retention_ms();
+    summary.has_change_index = state.window().indexed_since() != 0;
     summary.holds = static_cast<uint64_t>(state.window().holds_size());
   }
   if (locks_ == nullptr) return summary;

@@ -80,6 +80,7 @@ struct VersionSummary {
   bool window_open = false;
   uint64_t horizon = 0;
   uint64_t retention_ms = 0;
+  bool has_change_index = false;
   uint64_t holds = 0;
 };
 

@@ -172,7 +172,7 @@ class FrontEnd::Impl {
   Positions positions{&parts, &options, store, &meta, &version};
   ProtectedTimestamps protections{&parts, &options, self, store, &closer};
   RetentionKeeper retention{&parts, &options, store, &router, &meta, &closer};
-  MergeGuard merge_guard{&parts, &options, &dispatcher};
+  MergeGuard merge_guard{&parts, &options, &dispatcher, &closer};
   RealTimeOrder order{&parts, &options, store, &router, &dispatcher, &meta};
   Resolver resolver{&parts, &options, &router, &dispatcher};
   Coordinator coordinator{&parts,  &options,    self,  store,    &counters,

@@ -52,8 +52,9 @@ bool MayLoseHistory(const CloseResult& range, const CloseResult& other) {
 }
 
 RangeCall GuardCall(const range::RangeDescriptor& range, uint64_t floor, uint64_t from,
-                    Duration lasts, Instant deadline) {
+                    Duration lasts, Instant deadline, bool indexes) {
   storage::v1::CloseCommand command;
+  command.set_indexes(indexes);
   command.mutable_hold()->set_holder(kHolder);
   command.mutable_hold()->set_sequence(floor);
   command.mutable_hold()->set_from(from);
@@ -105,7 +106,7 @@ Task<std::optional<RangeAnswer>> MergeGuard::Guard(Pair<range::RangeDescriptor> 
     if (!needed && !unsure && !IsGuarded(own)) continue;
     // A protected timestamp that has done its work only has to outlast the merge.
     RangeCall call = GuardCall(ranges[side], own.floor(), (needed ? own : other).horizon(),
-                               2 * (needed ? passing : renewal), deadline);
+                               2 * (needed ? passing : renewal), deadline, closer_->Indexes());
     if (unsure) {
       co_await dispatcher_->Send(std::move(call));
       co_return std::nullopt;

@@ -16,10 +16,13 @@
 
 namespace rasputin::server {
 
+class RangeCloser;
+
 class MergeGuard : public FrontPart {
  public:
-  MergeGuard(PartList* parts, const FrontOptions* options, Dispatcher* dispatcher)
-      : FrontPart(parts), options_(options), dispatcher_(dispatcher) {}
+  MergeGuard(PartList* parts, const FrontOptions* options, Dispatcher* dispatcher,
+             const RangeCloser* closer)
+      : FrontPart(parts), options_(options), dispatcher_(dispatcher), closer_(closer) {}
 
   // Answers kOk if the ranges may merge now. If a protected timestamp is in the way, the outcome is
   // kFailedPrecondition with a `retry_after`.
@@ -38,6 +41,7 @@ class MergeGuard : public FrontPart {
 
   const FrontOptions* const options_;
   Dispatcher* const dispatcher_;
+  const RangeCloser* const closer_;
 };
 
 }  // namespace rasputin::server

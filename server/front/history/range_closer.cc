@@ -210,9 +210,11 @@ Task<> RangeCloser::Drain(Lane lane) {
   lanes_.erase(lane);
 }
 
+bool RangeCloser::Indexes() const { return version_->in_force() >= range::kChangeIndexVersion; }
+
 RangeCall RangeCloser::SharedCall(const std::vector<Waiter>& waiters) const {
   storage::v1::CloseCommand command;
-  command.set_indexes(version_->in_force() >= range::kChangeIndexVersion);
+  command.set_indexes(Indexes());
   Instant deadline = Instant::min();
   for (const Waiter& waiter : waiters) {
     const std::shared_ptr<Job> job = waiter.job.lock();

@@ -75,6 +75,9 @@ class RangeCloser : public FrontPart {
     return Close({{collection, "", ""}}, std::move(request), deadline);
   }
 
+  // Returns whether closes may mark windows for the change index [T-121].
+  bool Indexes() const;
+
  private:
   // The full keys from `start` to just before `end`, in one collection.
   struct Span {

@@ -79,8 +79,12 @@ void RetentionKeeper::Check(RangeId range) {
   const std::string* name = router_->CollectionName(id);
   const Collection* cached = name == nullptr ? nullptr : router_->FindCollection(*name);
   const uint64_t present_ms = replica->versions.retention_ms;
-  if (cached == nullptr || RetentionOf(*cached) == present_ms) return;
-  if (repairing_.insert(id).second) tasks_.Spawn(Repair(*cached, present_ms));
+  if (cached == nullptr) return;
+  // [T-121] A retention from before an upgrade has not begun a change index.
+  const bool lacks_index = present_ms != 0 && !replica->versions.has_change_index &&
+                           cached->type() == type::v1::COLLECTION_TYPE_KV && closer_->Indexes();
+  if (RetentionOf(*cached) == present_ms && !lacks_index) return;
+  if (repairing_.insert(id).second) tasks_.Spawn(Repair(*cached, lacks_index ? 0 : present_ms));
 }
 
 Task<> RetentionKeeper::Repair(Collection cached, uint64_t present_ms) {

@@ -5,8 +5,10 @@
 #include <array>
 #include <vector>
 
+#include "absl/strings/match.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
 
 namespace rasputin::server {
@@ -14,10 +16,13 @@ namespace rasputin::server {
 absl::StatusOr<HistoryName> HistoryName::Parse(absl::string_view text) {
   HistoryName name;
   if (text.empty()) return name;
-  const std::vector<absl::string_view> parts = absl::StrSplit(text, absl::MaxSplits('/', 5));
+  // With one separator for both forms, the longer one could be cut short unnoticed.
+  const bool has_epoch = absl::StrContains(text, '.');
+  const std::vector<absl::string_view> parts =
+      absl::StrSplit(text, absl::MaxSplits(has_epoch ? '.' : '/', 5));
   const std::array numbers = {&name.cluster,       &name.collection,  &name.version,
                               &name.epoch.counter, &name.epoch.count, &name.stream};
-  bool valid = parts.size() == 2 || parts.size() == 3 || parts.size() == numbers.size();
+  bool valid = has_epoch ? parts.size() == numbers.size() : parts.size() == 2 || parts.size() == 3;
   for (size_t i = 0; i < parts.size(); ++i) valid &= absl::SimpleAtoi(parts[i], numbers[i]);
   if (valid && name.cluster != 0) return name;
   return absl::InvalidArgumentError("`history` is malformed: pass that of a response, or none");
@@ -25,10 +30,9 @@ absl::StatusOr<HistoryName> HistoryName::Parse(absl::string_view text) {
 
 std::string HistoryName::ToString() const {
   if (cluster == 0) return "";
-  std::string text = absl::StrCat(cluster, "/", collection);
-  if (version != 0 || epoch.count != 0) absl::StrAppend(&text, "/", version);
-  if (epoch.count != 0) absl::StrAppend(&text, "/", epoch.counter, "/", epoch.count, "/", stream);
-  return text;
+  if (epoch.count != 0)
+    return absl::StrJoin({cluster, collection, version, epoch.counter, epoch.count, stream}, ".");
+  return absl::StrCat(cluster, "/", collection, version == 0 ? "" : absl::StrCat("/", version));
 }
 
 // Ids only grow. A higher one may mean that this node has yet to learn of the new collection. A

@@ -22,8 +22,8 @@ struct HistoryName {
 
   // Returns INVALID_ARGUMENT unless ToString has made the text.
   static absl::StatusOr<HistoryName> Parse(absl::string_view text);
-  // Returns "CLUSTER/COLLECTION", with "/VERSION" if there is one, and then with
-  // "/COUNTER/COUNT/STREAM" if there is an epoch. It is empty without a cluster.
+  // Returns "CLUSTER/COLLECTION", with "/VERSION" if there is one. With an epoch, it returns all
+  // six numbers, joined by dots. It is empty without a cluster.
   std::string ToString() const;
   // Returns true if the name surely does not belong to `present`.
   bool IsForeignTo(const HistoryName& present) const;
