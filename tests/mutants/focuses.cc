@@ -182,6 +182,13 @@ void Retention(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
   load->retention = true;
 }
 
+// Two subscribers take one name from each other.
+void NamedStreams(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
+  Calm(cluster, load, plan);
+  load->mix.writes = 1;
+  load->retention = load->named = true;
+}
+
 void EndedHolds(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
   Calm(cluster, load, plan);
   load->mix.writes = load->mix.old_reads = 1;
@@ -197,6 +204,17 @@ void Streams(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
   load->mix.gets = 0;
   load->actions = 3;
   load->subscribers = 2;
+}
+
+// Rows expire under locks, and while subscribers are away.
+void ExpiringStreams(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
+  Streams(cluster, load, plan);
+  cluster->store.sweep_interval = milliseconds(10);
+  load->mix.skews = 0;
+  load->burst_interval_mean = 100 * kMillisecond;
+  load->expiring = 1;
+  load->ttl_mean = 20 * kMillisecond;
+  HoldBack(0.3, 20, load);
 }
 
 // Ranges split while subscribers lag.
@@ -314,6 +332,8 @@ constexpr Focus kFocuses[] = {
     {"retention", Retention},
     {"ended holds", EndedHolds},
     {"streams", Streams},
+    {"names", NamedStreams},
+    {"expiring-streams", ExpiringStreams},
     {"splits", SplitsInCommits},
     {"merges", Merges},
     {"intervals", Intervals},

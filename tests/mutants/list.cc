@@ -505,6 +505,12 @@ constexpr MutantInfo kMutants[] = {
     {790, "a prepare without an answer counts as a no", {kTxn, "short-attempts", 200, false}},
     {791, "a yes with dropped values counts as a no", {kTxn, "little-memory", 200, false}},
     {792, "a read goes on without its dropped values", {kTxn, "little-memory", 200, false}},
+    {850, "a search of the change index omits its last version", {kTxn, "streams", 200, false}},
+    {851, "a split's child trusts an index that it lacks", {kTxn, "splits", 200, false}},
+    {852, "an expiry is logged under a lock", {kTxn, "expiring-streams", 200, false}},
+    {853, "an expiry is not delivered", {kTxn, "expiring-streams", 200, false}},
+    {854, "each range numbers a transaction by its resolve", {kTxn, "streams", 200, false}},
+    {855, "a resumed subscriber forgets its origin", {kTxn, "expiring-streams", 200, false}},
 };
 
 }  // namespace
