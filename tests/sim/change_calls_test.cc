@@ -45,7 +45,7 @@ struct Receiver {
     }
     mark = response.complete_to();
     partial += response.partial();
-    largest = std::max(largest, page.size());
+    largest = std::max(largest, page.size() - response.position().size());
     return reads;
   }
   StatusCode code() const { return result.value().code; }
@@ -63,7 +63,7 @@ struct Receiver {
   Positions seen;
   uint64_t mark = 0;
   int partial = 0;
-  size_t largest = 0;
+  size_t largest = 0;  // It does not count the position.
   std::optional<server::CallResult> result;
 };
 
