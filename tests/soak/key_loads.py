@@ -141,16 +141,17 @@ class Subscriber(Load):
     name, period_seconds = "subscriber", 0
 
     def prepare(self) -> None:
-        self._mark = self.client.snapshot(rasputin.Interval(collection="soak-bank"), hold=600)
+        version = self.client.snapshot(rasputin.Interval(collection="soak-bank"), hold=600)
+        self._start: dict[str, Any] = {"after_version": version}
         self._copy = _rows(self.cluster, "soak-bank")
 
     def step(self) -> None:
-        with self.client.subscribe(collection="soak-bank", after=self._mark) as batches:
+        with self.client.subscribe(collection="soak-bank", **self._start) as batches:
             for batch in batches:
                 counts = [int(one.value) for one in batch.changes if one.key == b"transfers"]
                 first = int(self._copy["transfers"]) + 1
                 self._copy = self._copy | {one.key.decode(): one.value for one in batch.changes}
-                self._mark = batch.complete_to
+                self._start = {"after": batch.position}
                 expect(counts == list(range(first, _transfers_in(self._copy) + 1)),
                        f"the transfers {counts} came in the place of {first}")
 

@@ -14,7 +14,7 @@ from tests.harness.registers import Registers, value_of
 from tests.swarm import judges
 from tests.swarm.collection_loads import Places
 from tests.swarm.history import History
-from tests.swarm.key_loads import Past, transfers_in
+from tests.swarm.key_loads import Past, apply_transfers, transfers_in
 from tests.swarm.pipeline_load import ProgramOrder
 from tests.swarm.plan import Event, Plan, Shape
 from tests.swarm.record import META, PULSE, Exit, Range, Record, Sample, Step, Stream
@@ -171,6 +171,17 @@ class DataTest(unittest.TestCase):
     def test_a_transfer_may_not_be_half_done(self):
         self.assertEqual(transfers_in({"1/account": b"5", "2/account": b"-5", "0/count": b"1"}), 1)
         self.assertRaises(Wrong, transfers_in, {"1/account": b"5"})
+
+    def test_a_subscriber_gets_whole_transfers_with_what_it_had(self):
+        copy = {"1/account": b"5", "2/account": b"-5"}
+        changes = [Fields(key=b"0/count", value=b"1", transaction=7), *(
+            Fields(key=key.encode(), value=b"0", transaction=7, previous=Fields(value=value))
+            for key, value in copy.items())]
+        self.assertEqual(transfers_in(apply_transfers(copy, changes)), 1)
+        for fault in ({"previous": None}, {"transaction": 8}, {"value": b"1"}):
+            self.assertRaises(Wrong, apply_transfers, copy,
+                              [*changes[:2], Fields(changes[2] | fault)])
+        self.assertRaises(Wrong, apply_transfers, copy, changes[1:])
 
     def test_orders_events_and_counters_must_agree(self):
         rows = {key_of(1): value_of(1, 8), key_of(7): value_of(7, 8),

@@ -7,7 +7,7 @@ import itertools
 import json
 import pathlib
 import time
-from typing import Any
+from typing import Any, Iterable
 
 from tests.harness.outcomes import Failed, expect
 from tests.harness.registers import Registers, number_in, value_of
@@ -205,8 +205,29 @@ def transfers_in(rows: dict[str, bytes]) -> int:
     return sum(int(value) for key, value in rows.items() if key.endswith("/count"))
 
 
+def apply_transfers(copy: dict[str, bytes], changes: Iterable[Any]) -> dict[str, bytes]:
+    """Returns the copy after a batch, in which each transaction must be one transfer."""
+    copy = dict(copy)
+    moved: dict[int, dict[str, int]] = collections.defaultdict(dict)
+    for change in changes:
+        key = change.key.decode()
+        previous = change.previous.value if change.previous else None
+        expect(previous == copy.get(key),
+               f"the subscriber had {copy.get(key)!r} for {key}, and is told of {previous!r}")
+        moved[change.transaction][key] = int(change.value) - int(previous or 0)
+        copy[key] = change.value
+    for number, amounts in moved.items():
+        counts = [amount for key, amount in amounts.items() if key.endswith("/count")]
+        expect(bool(number) and len(amounts) == 3 and counts == [1] and sum(amounts.values()) == 1,
+               f"the transaction {number} is no transfer: {amounts}")
+    return copy
+
+
 class Bank(Load):
-    """Moves money between ranges. A subscriber must see every transfer once and whole."""
+    """Moves money between ranges. A subscriber must see every transfer once and whole.
+
+    It begins only after an upgrade, because the last release gives no positions.
+    """
 
     has_reader, step_seconds_min = True, 0.7
     clients, keys, value_bytes = (1, 3, 8), (4, 100), (8,)
@@ -214,11 +235,14 @@ class Bank(Load):
     def prepare(self, client: Client) -> None:
         self._tally = Tally()
         self.cluster.ask("range split", "0500", "--collection", self.collection)
-        self._copy_anew(client)
+        self._copy: dict[str, bytes] = {}
+        self._start: dict[str, object] = {}  # It is empty until there is a copy.
+        if self.cluster.is_upgraded:
+            self._copy_anew(client)
 
     def _copy_anew(self, client: Client) -> None:
         mark = client.call("snapshot", hold_ms=600_000).version
-        self._copy, self._mark = client.rows(at=mark), mark
+        self._copy, self._start = client.rows(at=mark), {"after_version": mark}
 
     def _transfer(self, teller: int) -> dict[str, Any]:
         amount = self.dice.randint(1, 50)
@@ -238,27 +262,26 @@ class Bank(Load):
         return 3 * self.width
 
     def read(self, client: Client) -> None:
+        if not self.cluster.is_upgraded:
+            time.sleep(1)
+            return
+        if not self._start:
+            self._copy_anew(client)
         try:
-            if not (batch := client.follow("subscribe", after=self._mark)):
+            if not (batch := client.follow("subscribe", previous=True, **self._start)):
                 return
         except Failed as error:
             if str(error).startswith("OUT_OF_RANGE"):
                 expect(self.cluster.may_lack_history, f"the subscriber got {error}")
                 self._copy_anew(client)
             raise
-        copy = dict(self._copy)
-        for change in batch.changes or ():
-            key = change.key.decode()
-            expect(key.endswith("/account") or int(change.value) == int(copy.get(key, 0)) + 1,
-                   f"the subscriber got {change.value!r} after {copy.get(key)!r} for {key}")
-            copy[key] = change.value
-        transfers_in(copy)
-        self._copy, self._mark = copy, batch.complete_to
+        self._copy = apply_transfers(self._copy, batch.changes or ())
+        self._start = {"after": batch.position}
 
     def audit(self, client: Client) -> None:
         rows = client.rows(snapshot=True)
         self._tally.check(transfers_in(rows))
-        if rows != self._copy:
+        if self.cluster.is_upgraded and rows != self._copy:
             raise Failed("the subscriber has not got all transfers")
 
     def check_copy(self, client: Client) -> None:
