@@ -202,7 +202,7 @@ absl::Status KeyspaceWriter::Finish() {
   const std::string state = state_.Encode();
   if (state != state_before_) PutRow(rows_.StateKey(), state);
   for (const auto& [key, payload] : unreported_) {
-    scope_.changes->OnChange(UserKeyOf(key), {{version_}, payload}, /*deleted=*/false);
+    scope_.changes->OnChange(UserKeyOf(key), {{version_}, payload}, /*deleted=*/false, "");
   }
   return absl::OkStatus();
 }

@@ -200,7 +200,7 @@ class Appender {
     head_->set_unpacked_bytes(packs ? 0 : unpacked_bytes);
     if (scope_.changes != nullptr) {
       const RowView added{{version_}, absl::string_view(row_).substr(kRowHeaderBytes)};
-      scope_.changes->OnChange(key, added, /*deleted=*/false);
+      scope_.changes->OnChange(key, added, /*deleted=*/false, "");
     }
     edits_->Put(DataKey(scope_.collection_id, key), std::move(packed->empty() ? row_ : *packed));
     return absl::OkStatus();
