@@ -193,6 +193,15 @@ function idempotencyKey(options) {
   throw invalid('idempotencyKey is empty; give it a text, or leave it out');
 }
 
+/**
+ * Refuses an empty position, which the API would take for "none" [L-44].
+ * @param {string | undefined} given
+ */
+function position(given) {
+  if (given !== '') return given;
+  throw invalid('after has an empty position; pass one that you have saved, or leave it out');
+}
+
 /** @param {{readIndex?: boolean | undefined}} options */
 function consistency(options) {
   return options.readIndex ? CONSISTENCY_READ_INDEX : undefined;
@@ -226,6 +235,7 @@ module.exports = {
   keepExpiry,
   key,
   list,
+  position,
   positiveDuration,
   required,
   text,

@@ -96,6 +96,7 @@ class Batch {
       collection: check.collection(options),
       consistency: check.consistency(options),
       durability: check.durability(options),
+      at: check.id(options.at, 'at'),
       operations: slots.map((slot) => ({ [slot.kind.field]: slot.request })),
       requestId: plan.write ? caller.ids.begin(slots.length) : undefined,
     };
@@ -135,4 +136,4 @@ class Batch {
   }
 }
 
-module.exports = { Batch };
+module.exports = { Batch, OPERATIONS_MAX };

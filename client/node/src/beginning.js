@@ -2,63 +2,72 @@
 // Awaiting gives the cursor behind it, because a promise cannot resolve to a thing with `then`.
 'use strict';
 
-const { Cursor } = require('./cursor');
 const { unmet } = require('./errors');
 const { guard } = require('./guard');
 
 /** @import * as api from '../types' */
 /** @import { Plan } from './caller' */
+/** @import { Cursor } from './cursor' */
 
 const LATE =
   'this subscription or read from now on was not awaited, so it would miss what was written ' +
   'since it was made; await the call that makes it';
 
 /**
+ * Makes items fail if other code has run before they are asked for. It is for those whose start the
+ * node chooses when it gets the request.
  * @template T
+ * @param {(plan: Plan) => AsyncGenerator<T[], void>} produce
+ * @returns {(plan: Plan) => AsyncGenerator<T[], void>}
+ */
+function unlessLate(produce) {
+  let late = false;
+  setImmediate(() => {
+    late = true;
+  });
+  return async function* (plan) {
+    if (late) throw unmet(LATE);
+    yield* produce(plan);
+  };
+}
+
+/**
+ * @template T
+ * @template {Cursor<T>} [C=Cursor<T>]
  * @implements {api.Beginning<T>}
  */
 class Beginning {
   [Symbol.toStringTag] = 'Beginning';
   #cursor;
-  #fromNow;
+  #waits;
 
   /**
-   * @param {Plan} plan
-   * @param {(plan: Plan) => AsyncGenerator<T[], void>} produce
-   * @param {boolean} fromNow The node chooses where the items start, when it gets the request.
+   * @param {C} cursor
+   * @param {boolean} waits Awaiting waits for the first response.
    */
-  constructor(plan, produce, fromNow) {
-    let late = false;
-    if (fromNow) {
-      setImmediate(() => {
-        late = true;
-      });
-    }
-    this.#fromNow = fromNow;
-    /** @type {Cursor<T>} */
-    this.#cursor = new Cursor(plan, async function* (scoped) {
-      if (late) throw unmet(LATE);
-      yield* produce(scoped);
-    });
+  constructor(cursor, waits) {
+    this.#cursor = cursor;
+    this.#waits = waits;
   }
 
+  /** @returns {Promise<C>} */
   async #begun() {
-    if (this.#fromNow) await this.#cursor.ready();
+    if (this.#waits) await this.#cursor.ready();
     return this.#cursor;
   }
 
-  /** @type {api.Beginning<T>['then']} */
+  /** @type {Promise<C>['then']} */
   // biome-ignore lint/suspicious/noThenProperty: Programs await this class.
   then(onResult, onError) {
     return this.#begun().then(onResult, onError);
   }
 
-  /** @type {api.Beginning<T>['catch']} */
+  /** @type {Promise<C>['catch']} */
   catch(onError) {
     return this.#begun().catch(onError);
   }
 
-  /** @type {api.Beginning<T>['finally']} */
+  /** @type {Promise<C>['finally']} */
   finally(onEnd) {
     return this.#begun().finally(onEnd);
   }
@@ -94,4 +103,4 @@ class Beginning {
 
 guard(Beginning, 'Beginning');
 
-module.exports = { Beginning };
+module.exports = { Beginning, unlessLate };

@@ -3,11 +3,11 @@
 
 const check = require('./arguments');
 const { CachedRows } = require('./cached-rows');
-const { subscribe } = require('./changes');
 const { HistoryGoneError, closed, ignore } = require('./errors');
 const { guard } = require('./guard');
 const { Scan } = require('./scan');
 const { Scope, startTimer } = require('./scope');
+const { subscribe } = require('./subscription');
 const { isRefusal } = require('./tenure');
 const { EMPTY, toBigInt } = require('./wire');
 
@@ -22,8 +22,11 @@ class Cache {
   error;
   /** @type {Set<() => void>} */
   #waiters = new Set();
-  /** @type {{history?: string | undefined}} */
-  #origin = {};
+  /**
+   * This is the position of the last batch since the snapshot.
+   * @type {string | undefined}
+   */
+  #position;
   /**
    * Reads fail with this until a new snapshot is loaded [L-30].
    * @type {api.RasputinError | undefined}
@@ -145,19 +148,21 @@ class Cache {
     }
     rows.advance(scan.version ?? 0n);
     this.#rows = rows;
-    this.#origin = {};
+    this.#position = undefined;
     this.#failure = undefined;
     this.#advanced();
   }
 
   async #follow() {
-    const options = { ...this.#keys, after: this.version, timeoutMs: this.#plan.timeoutMs };
-    const batches = subscribe(this.#caller, options, this.#origin);
+    const start = this.#position ? { after: this.#position } : { afterVersion: this.version };
+    const options = { ...this.#keys, ...start, timeoutMs: this.#plan.timeoutMs };
+    const batches = subscribe(this.#caller, options);
     const forget = this.#plan.scope.onEnd(() => batches.close());
     try {
-      for await (const { changes, completeTo } of batches) {
+      for await (const { changes, completeTo, position } of batches) {
         for (const change of changes) this.#rows.apply(change);
         this.#rows.advance(completeTo);
+        this.#position = position;
         this.#checkSize(this.#rows);
         this.#advanced();
       }

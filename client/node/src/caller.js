@@ -44,6 +44,7 @@ const ROUTED = new Set([kv.Get, kv.Set, kv.Cas, kv.Delete]);
  * @property {number} [queuedDeadline] See Repeats.
  * @property {boolean} [unhurried] The program has named no timeout, so the call waits in a burst.
  * @property {boolean} [urgent] The call does not wait behind a burst.
+ * @property {boolean} [once] After a failure that allows a repeat, it resolves to `undefined`.
  * @property {boolean} [stale] It is a read for which a near endpoint pays [L-25].
  */
 
@@ -274,6 +275,7 @@ class Caller {
           repeats.inBurst ||= !free || this.#gate.isFull;
           if (repeats.blamesBurst(failure)) attemptMs = Math.max(attemptMs, plan.timeoutMs);
           const wait = this.cluster.afterFailure(repeats, route, failure);
+          if (plan.once && failure.verdict.repeat !== 'no') return /** @type {T} */ (undefined);
           if (wait === undefined) throw repeats.error();
           // A burst that waits for its connection must not arrive there all at once.
           if (failure.unsent) this.#gate.outage = failure;

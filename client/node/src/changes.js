@@ -1,16 +1,14 @@
-// Subscriptions, watches, and waiting for a change [L-11].
+// Watches, and waiting for a change [L-11].
 'use strict';
 
 const check = require('./arguments');
-const { Beginning } = require('./beginning');
 const { inScope } = require('./caller');
 const { Cursor } = require('./cursor');
 const { invalid } = require('./errors');
 const { Failure } = require('./failure');
 const { spanOf } = require('./intervals');
 const { GET, keyRequest, kv } = require('./operations');
-const { follow } = require('./streams');
-const { service, toBigInt, toBuffer, toLong, toOptional } = require('./wire');
+const { service, toBigInt, toLong, toOptional } = require('./wire');
 
 /** @import * as api from '../types' */
 /** @import { Caller, Plan } from './caller' */
@@ -22,56 +20,6 @@ const changes = service('change', 'ChangeService');
 const WATCH_MIN_MS = 100;
 // The answer of a far node may miss a call that is shorter than this [L-13].
 const FAR_WATCH_MS = 1000;
-
-/**
- * @param {Message} change
- * @param {boolean} keysOnly
- * @returns {api.Change}
- */
-function changeOf(change, keysOnly) {
-  return {
-    key: toBuffer(change.key),
-    version: toBigInt(change.version),
-    deleted: change.deleted,
-    value: change.deleted || keysOnly ? undefined : toBuffer(change.value),
-    expires: toOptional(change.expires),
-    lease: toOptional(change.leaseId),
-    position: toBuffer(change.position),
-  };
-}
-
-/**
- * @param {Caller} caller
- * @param {api.SubscribeOptions} options
- * @param {{history?: string | undefined}} origin keeps the history of the versions for a later
- *   subscription.
- * @returns {api.Beginning<api.ChangeBatch>}
- */
-function subscribe(caller, options, origin = {}) {
-  const keysOnly = Boolean(options.keysOnly);
-  const request = { ...spanOf(options), byKey: Boolean(options.byKey), keysOnly };
-  let mark = toBigInt(check.id(options.after, 'after') ?? toLong(0n));
-  /** @type {api.Change[]} */
-  let held = [];
-  const resumeRequest = () => {
-    held = [];
-    return { ...request, after: toLong(mark), history: origin.history };
-  };
-  /** @param {Plan} plan */
-  async function* pages(plan) {
-    for await (const response of follow(caller, changes.Subscribe, resumeRequest, plan)) {
-      origin.history = response.history || origin.history;
-      for (const change of response.changes) held.push(changeOf(change, keysOnly));
-      const completeTo = toBigInt(response.completeTo);
-      if (response.partial && completeTo <= mark) continue;
-      if (completeTo > mark) mark = completeTo;
-      const whole = response.partial ? held.filter((change) => change.version <= mark) : held;
-      held = response.partial ? held.filter((change) => change.version > mark) : [];
-      yield [{ changes: whole, completeTo: mark }];
-    }
-  }
-  return new Beginning(caller.plan(options), pages, options.after === undefined);
-}
 
 /**
  * Asks nodes until one reports a change, or `waitMs` is over.
@@ -158,7 +106,7 @@ async function* statesOf(caller, place, plan) {
     for (const each of [version, toBigInt(response.readVersion)]) if (each > seenTo) seenTo = each;
     if (version !== shown) yield [GET.resultOf(response, Buffer.from(place.key))];
     shown = version;
-    // An expiry is no change. The upper 48 bits of a version are milliseconds.
+    // A watch need not report an expiry. The upper 48 bits of a version are milliseconds.
     const expires = toOptional(response.expires);
     const waitMs = expires ? Math.max(Number((expires - seenTo) >> 16n), WATCH_MIN_MS) : Infinity;
     seenTo = (await awaitChange(caller, place, seenTo, waitMs, plan)).version;
@@ -176,4 +124,4 @@ function watch(caller, key, options) {
   return new Cursor(caller.plan(options), (plan) => statesOf(caller, place, plan));
 }
 
-module.exports = { statesOf, subscribe, waitForChange, watch };
+module.exports = { changes, statesOf, waitForChange, watch };

@@ -5,7 +5,7 @@ const check = require('./arguments');
 const { Batch } = require('./batch');
 const { Cache } = require('./cache');
 const { Caller } = require('./caller');
-const { subscribe, waitForChange, watch } = require('./changes');
+const { waitForChange, watch } = require('./changes');
 const { Collections, collectionName } = require('./collections');
 const { commit, noteGiven } = require('./commit');
 const { REFUSE, argumentsCheck, guard } = require('./guard');
@@ -28,6 +28,8 @@ const { Pipeline } = require('./pipeline');
 const { Scan, countKeys, deleteInterval } = require('./scan');
 const { holdSnapshot } = require('./snapshots');
 const { consuming } = require('./spent');
+const { Subscribers } = require('./subscribers');
+const { subscribe } = require('./subscription');
 const { Timeseries } = require('./timeseries');
 const { runTransaction } = require('./transaction-runs');
 
@@ -44,6 +46,7 @@ class Client {
     this.#caller = new Caller(checkConstruction(given)[0]);
     this.collections = new Collections(this.#caller);
     this.leases = new Leases(this.#caller);
+    this.subscribers = new Subscribers(this.#caller);
   }
 
   /** @type {api.Client['get']} */
@@ -79,9 +82,9 @@ class Client {
 
   /** @type {api.Client['add']} */
   async add(key, amount, options = {}) {
-    const { idempotencyKey: _, ...ofTheAdd } = options;
+    const { collection, expiresAfterMs } = options;
     /** @type {api.FullCommit} */
-    const given = { operations: [{ ...ofTheAdd, type: 'add', key, amount }] };
+    const given = { operations: [{ type: 'add', collection, key, amount, expiresAfterMs }] };
     const { results } = await commit(this.#caller, given, options);
     return /** @type {api.AddResult} */ (results[0]).sum;
   }

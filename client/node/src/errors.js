@@ -97,6 +97,16 @@ function unknownOutcome(last) {
 }
 
 /**
+ * Returns an error of the same kind with a longer message.
+ * @param {RasputinError} error
+ * @param {string} addition
+ */
+function withAddition(error, addition) {
+  const Kind = /** @type {typeof RasputinError} */ (error.constructor);
+  return new Kind(error.message + addition, { ...error, cause: error.cause });
+}
+
+/**
  * @param {string} message
  * @param {unknown} [cause]
  */
@@ -146,4 +156,5 @@ module.exports = {
   refusal,
   unknownOutcome,
   unmet,
+  withAddition,
 };

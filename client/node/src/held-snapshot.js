@@ -2,11 +2,12 @@
 'use strict';
 
 const check = require('./arguments');
+const { OPERATIONS_MAX } = require('./batch');
 const { invalid } = require('./errors');
-const { kv } = require('./operations');
+const { foundValue, kv } = require('./operations');
 const { Pager } = require('./scan');
 const { holdSnapshot } = require('./snapshots');
-const { toBuffer, toLong } = require('./wire');
+const { toLong } = require('./wire');
 
 /** @import { Caller, Plan } from './caller' */
 /** @import { Span } from './intervals' */
@@ -57,16 +58,37 @@ class HeldSnapshot {
   /** @param {Message} request */
   async get(request) {
     const at = toLong(await this.#versionFor(request));
-    const { found, value } = await this.#caller.call(kv.Get, { ...request, at }, this.#plan);
-    return found ? toBuffer(value) : null;
+    return foundValue(await this.#caller.call(kv.Get, { ...request, at }, this.#plan));
+  }
+
+  /**
+   * A get that fails in its batch, as one that does not fit into the answer does, is sent singly.
+   * @param {Message[]} requests are of one collection.
+   */
+  async getMany(requests) {
+    const values = [];
+    for (let first = 0; first < requests.length; first += OPERATIONS_MAX) {
+      const gets = requests.slice(first, first + OPERATIONS_MAX);
+      const at = toLong(await this.#versionFor(gets[0]));
+      const operations = gets.map((get) => ({ get }));
+      const batch = { collection: gets[0].collection, at, operations };
+      const { results } = await this.#caller.call(kv.Batch, batch, this.#plan);
+      for (const [index, request] of gets.entries()) {
+        const response = results[index]?.get;
+        values.push(response ? foundValue(response) : await this.get(request));
+      }
+    }
+    return values;
   }
 
   /**
    * @param {Span} span
    * @param {number | undefined} limit
+   * @param {boolean} reverse
    */
-  async scan(span, limit) {
-    const pager = new Pager(this.#caller, { ...span, limit, at: await this.#versionFor(span) });
+  async scan(span, limit, reverse) {
+    const at = await this.#versionFor(span);
+    const pager = new Pager(this.#caller, { ...span, limit, reverse, at });
     const rows = [];
     for await (const page of pager.pages(this.#plan)) {
       rows.push(...page.map(({ key, value }) => ({ key, value: /** @type {Buffer} */ (value) })));

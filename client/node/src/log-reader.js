@@ -2,7 +2,8 @@
 'use strict';
 
 const check = require('./arguments');
-const { Beginning } = require('./beginning');
+const { Beginning, unlessLate } = require('./beginning');
+const { Cursor } = require('./cursor');
 const { invalid } = require('./errors');
 const { readFields } = require('./operations');
 const { follow } = require('./streams');
@@ -15,6 +16,37 @@ const { service, toBigInt, toBuffer, toLong, toNumber } = require('./wire');
 const log = service('log', 'LogService');
 const LAST_OFFSET = 2n ** 64n - 1n;
 
+/** @implements {api.ReadRecord} */
+class ReadRecord {
+  #history;
+
+  /**
+   * @param {api.LogRecord} record
+   * @param {string} history
+   */
+  constructor(record, history) {
+    this.partition = record.partition;
+    this.offset = record.offset;
+    this.key = record.key;
+    this.value = record.value;
+    this.headers = record.headers;
+    this.version = record.version;
+    this.timeMs = record.timeMs;
+    this.#history = history;
+  }
+
+  get position() {
+    return `${this.partition}-${this.offset + 1n}-${this.#history}`;
+  }
+}
+
+/** @param {api.LogReadOptions['after']} after */
+function positionsOf(after) {
+  if (after === undefined) return undefined;
+  const positions = typeof after === 'string' ? [after] : check.list(after, 'after');
+  return positions.map(check.position);
+}
+
 /** @param {api.LogReadOptions} options */
 function startOf(options) {
   const start = {
@@ -22,9 +54,10 @@ function startOf(options) {
     fromTimeMs: check.time(options.fromTime, 'fromTime'),
     fromEnd: options.fromEnd ? true : undefined,
     fromGroup: check.text(options.fromGroup, 'fromGroup'),
+    positions: positionsOf(options.after),
   };
   if (check.countGiven(...Object.values(start)) > 1) {
-    throw invalid('give at most one of fromOffset, fromTime, fromEnd and fromGroup');
+    throw invalid('give at most one of after, fromOffset, fromTime, fromEnd and fromGroup');
   }
   return start;
 }
@@ -127,7 +160,7 @@ class Places {
  * @param {Caller} caller
  * @param {Message} place names the collection, the stream and perhaps the partition.
  * @param {api.LogReadOptions} options
- * @returns {api.Beginning<api.LogRecord>}
+ * @returns {api.Beginning<api.ReadRecord>}
  */
 function readLog(caller, place, options) {
   const all = place.partition === undefined;
@@ -141,8 +174,7 @@ function readLog(caller, place, options) {
   const limit = check.integer(options.limit, 'limit', 1);
   const first = { ...fixed, ...startOf(options), limit };
   const places = new Places(fixed.follow, limit);
-  /** @type {string | undefined} */
-  let history;
+  let history = '';
   // "From the end" must not begin again at another node, which would skip records.
   const request = () => (places.begun ? { ...fixed, ...places.resumption(all), history } : first);
   /** @param {import('./caller').Plan} plan */
@@ -151,13 +183,17 @@ function readLog(caller, place, options) {
       history = response.history || history;
       for (const each of response.places) places.advance(each.partition, each);
       const partition = place.partition ?? response.partition;
-      yield response.places.length > 0
-        ? []
-        : recordsOf(response, partition, places.advance(partition, response));
+      const records =
+        response.places.length > 0
+          ? []
+          : recordsOf(response, partition, places.advance(partition, response));
+      yield records.map((record) => new ReadRecord(record, history));
       if (places.finished) return;
     }
   }
-  return new Beginning(caller.plan(options), pages, Boolean(options.fromEnd));
+  const fromEnd = Boolean(options.fromEnd);
+  const cursor = new Cursor(caller.plan(options), fromEnd ? unlessLate(pages) : pages);
+  return new Beginning(cursor, fromEnd);
 }
 
 module.exports = { log, readLog, recordsOf };

@@ -106,6 +106,11 @@ function entryOf(row, key) {
   };
 }
 
+/** @param {Message} response is a GetResponse. */
+function foundValue({ found, value }) {
+  return found ? toBuffer(value) : null;
+}
+
 /**
  * @template T
  * @typedef {object} Kind
@@ -175,6 +180,7 @@ module.exports = {
   casRequest,
   keyRequest,
   entryOf,
+  foundValue,
   getRequest,
   kv,
   parseOperation,

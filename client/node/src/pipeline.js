@@ -2,7 +2,7 @@
 'use strict';
 
 const check = require('./arguments');
-const { RasputinError, closed, invalid } = require('./errors');
+const { RasputinError, closed } = require('./errors');
 const { warnAtExit } = require('./exit');
 const { REFUSE, guard } = require('./guard');
 const { KeyOrder, behindFailure } = require('./key-order');
@@ -197,10 +197,8 @@ class Pipeline {
   #start(kind, key, options, requestOf) {
     try {
       this.#checkOpen();
-      if (options.idempotencyKey !== undefined) {
-        throw invalid('a pipeline does not take idempotencyKey; use a single call');
-      }
       const request = requestOf();
+      request.idempotencyKey = check.idempotencyKey(options);
       const timeoutMs = check.positiveDuration(options.timeoutMs, 'timeoutMs') ?? this.#timeoutMs;
       const { signal } = options;
       if (signal?.aborted) throw signal.reason;

@@ -9,17 +9,17 @@ const {
   conflict,
   ignore,
 } = require('./errors');
-const { kv } = require('./operations');
+const { foundValue, kv } = require('./operations');
 const { txn } = require('./snapshots');
-const { toBuffer } = require('./wire');
 
 /** @import { Caller, Plan } from './caller' */
 /** @import { Message } from './wire' */
 
 /**
  * @typedef {object} WaitingGet
- * @property {Message} request
- * @property {(value: Buffer | null) => void} resolve
+ * @property {Message[]} requests
+ * @property {boolean} single It comes from `get`, and not from `getMany`.
+ * @property {(values: (Buffer | null)[]) => void} resolve
  * @property {(error: unknown) => void} reject
  */
 
@@ -72,15 +72,17 @@ class RunReads {
   }
 
   /**
-   * @param {Message} request
-   * @returns {Promise<Buffer | null>}
+   * @param {Message[]} requests
+   * @param {boolean} single
+   * @returns {Promise<(Buffer | null)[]>}
    */
-  get(request) {
+  get(requests, single) {
     return new Promise((resolve, reject) => {
-      if (this.#waiting.push({ request, resolve, reject }) > 1) return;
+      if (this.#waiting.push({ requests, single, resolve, reject }) > 1) return;
       this.#inOrder(async () => {
         while (this.#waiting.length > 0) {
-          await this.#answer(this.#waiting.splice(0, this.all.length === 0 ? 1 : Infinity));
+          const count = this.#isPlain(this.#waiting[0]) ? 1 : Infinity;
+          await this.#answer(this.#waiting.splice(0, count));
         }
       });
     });
@@ -108,11 +110,13 @@ class RunReads {
   /** @param {WaitingGet[]} gets share one call. */
   async #answer(gets) {
     try {
-      const responses = await this.#fetch(gets.map(({ request }) => request));
-      for (const [index, { request, resolve }] of gets.entries()) {
-        const { found, version, value } = responses[index];
-        this.all.push({ ...request, ...(found ? { version } : { absent: true }) });
-        resolve(found ? toBuffer(value) : null);
+      const responses = await this.#fetch(gets);
+      for (const { requests, resolve } of gets) {
+        const own = responses.splice(0, requests.length);
+        for (const [index, { found, version }] of own.entries()) {
+          this.all.push({ ...requests[index], ...(found ? { version } : { absent: true }) });
+        }
+        resolve(own.map(foundValue));
       }
     } catch (error) {
       for (const get of gets) {
@@ -123,11 +127,20 @@ class RunReads {
   }
 
   /**
-   * @param {Message[]} requests
+   * A single get needs no commit if it is the first read.
+   * @param {WaitingGet} get
+   */
+  #isPlain(get) {
+    return get.single && this.all.length === 0 && !this.lost;
+  }
+
+  /**
+   * @param {WaitingGet[]} gets
    * @returns {Promise<Message[]>}
    */
-  async #fetch(requests) {
-    if (this.all.length === 0 && !this.lost) {
+  async #fetch(gets) {
+    const requests = gets.flatMap((get) => get.requests);
+    if (this.#isPlain(gets[0])) {
       const plan = { ...this.#plan, queuedDeadline: 0 };
       return [await this.#caller.call(kv.Get, requests[0], plan)];
     }

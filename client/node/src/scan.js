@@ -2,15 +2,14 @@
 'use strict';
 
 const check = require('./arguments');
-const { Batch } = require('./batch');
 const { encode, inScope } = require('./caller');
 const { Cursor } = require('./cursor');
-const { UPGRADE_ADVICE, ignore, invalid, unmet } = require('./errors');
+const { RasputinError, UPGRADE_ADVICE, ignore, invalid, unmet, withAddition } = require('./errors');
 const { Failure } = require('./failure');
 const { isBelow, keyAfter, spanOf } = require('./intervals');
 const { entryOf, kv, readFields } = require('./operations');
 const { ResponseStream } = require('./response-stream');
-const { EMPTY, toBuffer, toLong, toOptional } = require('./wire');
+const { EMPTY, toBuffer, toLong, toNumber, toOptional } = require('./wire');
 
 /** @import * as api from '../types' */
 /** @import { Caller, Plan } from './caller' */
@@ -33,6 +32,8 @@ function advances(response, { start, end, reverse }) {
 class Pager {
   /** One response has covered all that an ascending scan has read. */
   ofOneInstant = false;
+  /** The responses of a count have stood for this many keys. */
+  counted = 0;
   #answered = false;
   #finished;
   #ofOneMoment;
@@ -43,8 +44,9 @@ class Pager {
   /**
    * @param {Caller} caller
    * @param {api.ScanOptions} options
+   * @param {boolean} countOnly
    */
-  constructor(caller, options) {
+  constructor(caller, options, countOnly = false) {
     const { at, eachPage, snapshot, stalenessMs } = options;
     if ([at, eachPage, snapshot, stalenessMs].filter(Boolean).length > 1) {
       throw invalid('give at most one of at, stalenessMs, snapshot and eachPage');
@@ -55,6 +57,7 @@ class Pager {
     this.#request = Object.assign(readFields(options), spanOf(options), {
       reverse: options.reverse || undefined,
       keysOnly: options.keysOnly || undefined,
+      countOnly: countOnly || undefined,
       snapshot: snapshot || undefined,
       eachPage: eachPage || undefined,
       pageRowsMax: pageSize && Math.min(pageSize, PAGE_ROWS_MAX),
@@ -99,7 +102,7 @@ class Pager {
    */
   #open(plan) {
     return this.#caller.run({ ...plan, lasting: true, queues: true }, async (route, ms, scope) => {
-      const limit = this.#left === Infinity ? undefined : this.#left;
+      const limit = this.#left === Infinity || this.#request.countOnly ? undefined : this.#left;
       const bytes = encode(kv.Scan, { ...this.#request, limit });
       const stream = new ResponseStream(route, kv.Scan, bytes, Infinity, scope);
       try {
@@ -127,12 +130,14 @@ class Pager {
     if (this.#ofOneMoment) this.#keepVersion(toOptional(response.readVersion));
     // A node sends no response for an empty range, so even the only one may cover just a part.
     const start = toBuffer(response.covered?.start ?? EMPTY);
-    this.ofOneInstant = !this.#answered && start.equals(request.start);
+    this.ofOneInstant = !this.#answered && !request.reverse && start.equals(request.start);
     this.#answered = true;
     /** @type {api.PartialEntry[]} */
     const page = response.rows.map((/** @type {Message} */ row) => entryOf(row, row.key));
     if (request.keysOnly) for (const entry of page) entry.value = undefined;
-    this.#left -= page.length;
+    const count = Math.min(toNumber(response.count), this.#left);
+    this.counted += count;
+    this.#left -= page.length + count;
     this.#finished = this.#left <= 0 || !response.more;
     if (this.#finished) return page;
     const bound = request.reverse ? 'end' : 'start';
@@ -185,15 +190,14 @@ class Scan extends Cursor {
  */
 function countKeys(caller, options) {
   return inScope(caller.plan(options), async (plan) => {
-    const pager = new Pager(caller, { ...options, keysOnly: true });
-    let count = 0;
-    for await (const page of pager.pages(plan)) count += page.length;
-    return count;
+    const pager = new Pager(caller, options, true);
+    for await (const _empty of pager.pages(plan));
+    return pager.counted;
   });
 }
 
 /**
- * Deletes each page of keys with one batch, and returns how many were still there.
+ * Takes the steps of a deletion, and returns how many keys they have removed [L-43].
  * @param {Caller} caller
  * @param {api.Interval & api.CallOptions} options
  */
@@ -203,17 +207,25 @@ function deleteInterval(caller, options) {
     throw invalid('give a prefix, a start or an end; to delete all keys, drop their collection');
   }
   return inScope(caller.plan(options), async (plan) => {
+    if (!isBelow(span.start, span.end)) return 0;
     let count = 0;
-    const pager = new Pager(caller, { ...span, keysOnly: true, eachPage: true });
-    for await (const page of pager.pages(plan)) {
-      const batch = new Batch(page.map(({ key }) => ({ type: 'delete', key })));
-      const errors = [];
-      for (const outcome of await batch.run(caller, options)) {
-        if (outcome.status === 'rejected') errors.push(outcome.reason);
-        else if (/** @type {api.DeleteResult} */ (outcome.value).found) count++;
+    /** @type {Buffer} */
+    let continuation = EMPTY;
+    do {
+      // The first step only chooses a version.
+      const write = continuation.length > 0;
+      const request = { ...span, continuation, requestId: caller.ids.begin() };
+      try {
+        const response = await caller.call(kv.DeleteInterval, request, { ...plan, write });
+        count += toNumber(response.deleted);
+        continuation = toBuffer(response.continuation);
+      } catch (error) {
+        if (!write || !(error instanceof RasputinError)) throw error;
+        throw withAddition(error, '; some keys may be gone, and a new call removes the others');
+      } finally {
+        request.requestId.end();
       }
-      if (errors.length > 0) throw errors.find((error) => error.outcomeUnknown) ?? errors[0];
-    }
+    } while (continuation.length > 0);
     return count;
   });
 }

@@ -1,12 +1,16 @@
 // Checks values against the shapes of signatures.json [L-41]. A shape lists alternatives. Each is
 // the name of a kind, `{is}` for one text, `{list}` with the shape of its items, or `{record}` with
-// the index of its fields. The name of an optional field ends in a question mark.
+// the index of its fields. The name of an optional field ends in a question mark. `{advice}` fits
+// no value, and only adds to the refusal. A field that has nothing else is never taken.
 'use strict';
 
 const { types } = require('node:util');
 const { invalid } = require('./errors');
 
-/** @typedef {string | {is: string} | {list: Shape} | {record: number}} Alternative */
+/**
+ * @typedef {string | {is: string} | {list: Shape} | {record: number} | {advice: string}}
+ *   Alternative
+ */
 /** @typedef {Alternative[]} Shape */
 /**
  * Returns nothing for a value that fits, and otherwise a message about the place of that value.
@@ -85,7 +89,8 @@ function listCheck(shape) {
 function fieldsOf(shapes) {
   return Object.entries(shapes).map(([marked, shape]) => {
     const required = !marked.endsWith('?');
-    return { name: marked.replace('?', ''), required, check: checkOf(shape, required) };
+    const taken = shape.some((each) => typeof each === 'string' || !('advice' in each));
+    return { name: marked.replace('?', ''), required, taken, check: checkOf(shape, required) };
   });
 }
 
@@ -97,7 +102,8 @@ function recordCheck(shapes) {
   const fields = fieldsOf(shapes);
   const checks = new Map(fields.map(({ name, check }) => [name, check]));
   const required = fields.filter((field) => field.required).map(({ name }) => name);
-  const known = [...checks.keys()].sort().join(', ');
+  const taken = fields.filter((field) => field.taken).map(({ name }) => name);
+  const known = taken.sort().join(', ');
   return (record) => {
     for (const name in record) {
       if (record[name] === undefined) continue;
@@ -141,10 +147,12 @@ function checkOf(shape, required) {
   /** @type {[string, (value: any) => boolean, Check?][]} */
   const ways = [];
   const variants = [];
+  let advice = '';
   for (const each of shape) {
     if (typeof each === 'string') ways.push(KINDS[each]);
     else if ('is' in each) ways.push([`'${each.is}'`, (value) => value === each.is]);
     else if ('list' in each) ways.push(['a list', isList, listCheck(each.list)]);
+    else if ('advice' in each) advice = `; ${each.advice}`;
     else variants.push(records[each.record]);
   }
   if (variants.length > 0) ways.push(['a plain object', isRecord, variantsCheck(variants)]);
@@ -152,7 +160,8 @@ function checkOf(shape, required) {
   return (value) => {
     if (value === undefined) return required ? (place) => `${place} is required` : undefined;
     for (const way of ways) if (way[1](value)) return way[2]?.(value);
-    return (place) => `${place} must be ${wanted}${required ? '' : ', or be left out'}`;
+    if (ways.length === 0) return (place) => `this call does not take ${place}${advice}`;
+    return (place) => `${place} must be ${wanted}${required ? '' : ', or be left out'}${advice}`;
   };
 }
 

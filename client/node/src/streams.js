@@ -120,7 +120,8 @@ function getsOn(first, later) {
 
 /** @param {Failure} failure */
 function isFinal({ details }) {
-  return ['OUT_OF_RANGE', 'NOT_FOUND', 'INVALID_ARGUMENT'].includes(details.code);
+  const codes = ['OUT_OF_RANGE', 'NOT_FOUND', 'INVALID_ARGUMENT', 'FAILED_PRECONDITION'];
+  return codes.includes(details.code);
 }
 
 module.exports = { collect, follow };

@@ -45,7 +45,7 @@ class Footprint {
   /** @type {Message[]} */
   appends = [];
   /**
-   * The appends have read these iterators, which would give a further run nothing.
+   * The run has read these iterators, which would give a further run nothing.
    * @type {object[]}
    */
   sources = [];
@@ -176,21 +176,68 @@ class Transaction {
   /** @type {api.Transaction['get']} */
   async #get(key, options = {}) {
     const request = this.#inCollection(keyRequest(key, options));
-    const { reads, snapshot, writes } = this.#footprint;
+    const { snapshot } = this.#footprint;
     if (snapshot) return this.#footprint.track(snapshot.get(request));
-    const place = placeOf(request);
-    const own = writes.get(place);
-    if (own && !own.add) return own.set ? Buffer.from(own.set.value) : null;
-    if (!this.#values.has(place)) {
-      const read = reads.get(request).catch((error) => {
-        this.#values.delete(place);
-        throw error;
-      });
-      this.#values.set(place, this.#footprint.track(read));
+    return (await this.#getPresent([request], true))[0];
+  }
+
+  /** @type {api.FullTransaction['getMany']} */
+  getMany(keys, options = {}) {
+    return this.#lenient(this.#getMany(keys, options));
+  }
+
+  /** @type {api.FullTransaction['getMany']} */
+  async #getMany(keys, options = {}) {
+    const { snapshot, sources } = this.#footprint;
+    const { collection } = this.#inCollection({ collection: check.collection(options) });
+    const all = noting(sources, () => check.list(keys, 'the keys'));
+    const requests = all.map((key) => keyRequest(key, { collection }));
+    if (snapshot) return this.#footprint.track(snapshot.getMany(requests));
+    return this.#getPresent(requests, false);
+  }
+
+  /**
+   * Reads the keys that the run has neither read nor replaced, and gives the values of all.
+   * @param {Message[]} requests
+   * @param {boolean} single
+   */
+  async #getPresent(requests, single) {
+    const places = requests.map(placeOf);
+    const own = places.map((place) => this.#footprint.writes.get(place));
+    const isReplaced = own.map((write) => write && !write.add);
+    /** @type {Map<string, Message>} */
+    const unread = new Map();
+    for (const [index, place] of places.entries()) {
+      if (!isReplaced[index] && !this.#values.has(place)) unread.set(place, requests[index]);
     }
-    const value = await this.#values.get(place);
-    if (own) return valueAfter(value, own.add);
-    return value ? Buffer.from(value) : null;
+    if (unread.size > 0) this.#read(unread, single);
+    const values = await Promise.all(
+      places.map((place, index) =>
+        isReplaced[index] ? own[index]?.set?.value : this.#values.get(place),
+      ),
+    );
+    return values.map((value, index) => {
+      const add = own[index]?.add;
+      if (add) return valueAfter(value, add);
+      return value ? Buffer.from(value) : null;
+    });
+  }
+
+  /**
+   * @param {Map<string, Message>} requests are found by their places.
+   * @param {boolean} single
+   */
+  #read(requests, single) {
+    const places = [...requests.keys()];
+    const read = this.#footprint.reads.get([...requests.values()], single).catch((error) => {
+      for (const place of places) this.#values.delete(place);
+      throw error;
+    });
+    const tracked = this.#footprint.track(read);
+    for (const [index, place] of places.entries()) {
+      const value = tracked.then((values) => values[index]);
+      this.#values.set(place, value);
+    }
   }
 
   /** @type {api.Transaction['scan']} */
@@ -204,27 +251,36 @@ class Transaction {
     const limit = check.integer(options.limit, 'limit', 1);
     if (!isBelow(span.start, span.end)) return [];
     const { snapshot } = this.#footprint;
-    return this.#footprint.track(snapshot?.scan(span, limit) ?? this.#scanPresent(span, limit));
+    const reverse = Boolean(options.reverse);
+    return this.#footprint.track(
+      snapshot?.scan(span, limit, reverse) ?? this.#scanPresent(span, limit, reverse),
+    );
   }
 
   /**
    * @param {Span} span
    * @param {number | undefined} limit
+   * @param {boolean} reverse
    */
-  async #scanPresent(span, limit) {
+  async #scanPresent(span, limit, reverse) {
     const own = this.#footprint.writesIn(span);
     const deletions = own.filter((write) => write.delete).length;
     const pager = new Pager(this.#caller, {
       ...span,
       limit: limit && limit + deletions,
+      reverse,
       eachPage: true,
     });
     const stored = await this.#drain(pager);
-    const rows = overlay(stored, own).slice(0, limit);
+    if (reverse) stored.reverse();
+    const ascending = overlay(stored, own);
+    const rows = (reverse ? ascending.reverse() : ascending).slice(0, limit);
     // What lies behind the last row of a full result has no effect on it, and may change.
-    const end = rows.length === limit ? keyAfter(rows[limit - 1].key) : span.end;
-    const seen = stored.filter(({ key }) => isBelow(key, end));
-    await this.#footprint.reads.addScan(comparisonsOf({ ...span, end }, seen), pager.ofOneInstant);
+    const part = { ...span };
+    if (rows.length === limit && reverse) part.start = rows[limit - 1].key;
+    else if (rows.length === limit) part.end = keyAfter(rows[limit - 1].key);
+    const seen = stored.filter(({ key }) => key.compare(part.start) >= 0 && isBelow(key, part.end));
+    await this.#footprint.reads.addScan(comparisonsOf(part, seen), pager.ofOneInstant);
     return rows.map(({ key, value, add }) => ({
       key: Buffer.from(key),
       value: add ? valueAfter(value, add) : Buffer.from(value),

@@ -54,7 +54,8 @@ function* mistakesOf(shape) {
 async function objectsOf(client) {
   const [logs, tx] = [client.logs('l'), await client.transaction((tx) => tx)];
   return {
-    Beginning: [client.subscribe({ after: 1n }), logs.read('s')],
+    Beginning: [client.subscribe({ after: 'p' }), logs.read('s')],
+    BeginningSubscription: [client.subscribe({ after: 'p' })],
     Cache: [await client.cache()],
     Catalog: [client.collections],
     Client: [client],
@@ -71,6 +72,8 @@ async function objectsOf(client) {
     Pipeline: [client.pipeline()],
     Producer: [logs.producer('s')],
     Scan: [client.scan()],
+    Subscribers: [client.subscribers],
+    Subscription: [await client.subscribe({ after: 'p' })],
     Timeseries: [client.timeseries('t')],
     Transaction: [tx],
   };
@@ -122,6 +125,15 @@ test('the items of an iterator are checked before anything is sent', async (t) =
   ]) {
     await assert.rejects(call, /does not take ttlMs/);
   }
+});
+
+test('the refusal of a known mistake says what to do', async (t) => {
+  const client = await connect(t, {});
+  assert.throws(() => client.subscribe({ after: 1n }), /save the position.*afterVersion/);
+  const get = { type: 'get', key: 'k', stalenessMs: 5 };
+  await assert.rejects(client.batch([get]), /not take operations\[0\].stalenessMs; .*a pipeline/);
+  await assert.rejects(client.commit({ operations: [get] }), /stalenessMs; .*a pipeline/);
+  await assert.rejects(client.batch([{ type: 'get', key: 'k', stray: 1 }]), /use key, type$/);
 });
 
 test('what is undefined counts as left out', async (t) => {

@@ -80,7 +80,7 @@ test('a second run of a transaction does not commit without its records', async 
 test('a beginning from now on fails if other code has run before it is awaited', async (t) => {
   const client = await connect(t, {
     'kv/Set': answer(),
-    'change/Subscribe': (_request, call) => call.write({ completeTo: 7 }),
+    'change/Subscribe': (_request, call) => call.write({ completeTo: 7, position: 'p' }),
     'log/Read': (_request, call) => call.write({ places: [{ nextOffset: 5 }] }),
   });
   const begin = () => [
@@ -88,7 +88,7 @@ test('a beginning from now on fails if other code has run before it is awaited',
     client.logs('l').read('s', { fromEnd: true, follow: true }),
   ];
   const [batches] = await Promise.all(begin());
-  const [late, fixed] = [begin(), client.subscribe({ after: 1n })];
+  const [late, fixed] = [begin(), client.subscribe({ afterVersion: 1n })];
   await client.set('k', 'v');
   for (const each of [batches, fixed]) assert.equal((await each.next()).value.completeTo, 7n);
   for (const each of late) {
@@ -103,7 +103,7 @@ test('a cache fails while it is refused, and recovers with a new snapshot', asyn
     'kv/Scan': (...call) =>
       (code ? refuse(code) : answer(() => ({ readVersion: version })))(...call),
     'change/Subscribe': (request, call) => {
-      if (version === 4) return call.write({ completeTo: 4 });
+      if (version === 4) return call.write({ completeTo: 4, position: 'p' });
       code = 5;
       refuse(code)(request, call);
     },

@@ -111,7 +111,7 @@ test('a program ends after close, although calls hang', async (t) => {
 
 test('iterators that nobody reads keep no program alive, and fail in silence', async (t) => {
   const endpoints = await startNode(t, {
-    'change/Subscribe': (_request, call) => call.write({ completeTo: 1 }),
+    'change/Subscribe': (_request, call) => call.write({ completeTo: 1, position: 'p' }),
     'log/Read': refuse(7),
     'kv/Scan': (_request, call) => call.write({ rows: [{ key: Buffer.of(1) }], more: true }),
   });
@@ -123,8 +123,8 @@ test('iterators that nobody reads keep no program alive, and fail in silence', a
 test('a reader that waits keeps its program alive', async (t) => {
   const endpoints = await startNode(t, {
     'change/Subscribe': (_request, call) => {
-      call.write({ completeTo: 1 });
-      setTimeout(() => call.write({ completeTo: 2 }), 200);
+      call.write({ completeTo: 1, position: 'p' });
+      setTimeout(() => call.write({ completeTo: 2, position: 'p' }), 200);
     },
   });
   const body = `for await (const { completeTo } of client.subscribe()) if (completeTo > 1n) break;

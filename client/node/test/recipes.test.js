@@ -111,7 +111,7 @@ test('a cache that grows too large stops, and so ends a wait', async (t) => {
   const changes = [{ key: Buffer.from('k'), value: Buffer.alloc(2000), version: 4 }];
   const client = await connect(t, {
     'kv/Scan': answer(() => ({ readVersion: 3 })),
-    'change/Subscribe': (_request, call) => call.write({ completeTo: 4, changes }),
+    'change/Subscribe': (_request, call) => call.write({ completeTo: 4, changes, position: 'p' }),
   });
   const cache = await client.cache({ bytesMax: 1000 });
   assert.equal(await cache.waitFor(5n), false);

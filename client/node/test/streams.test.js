@@ -10,7 +10,6 @@ const { setFlagsFromString } = require('node:v8');
 const { runInNewContext } = require('node:vm');
 const { FailedPreconditionError, InvalidArgumentError, PermissionDeniedError } = require('..');
 const { crc32c } = require('../src/checksums');
-const { toNumber } = require('../src/wire');
 const { answer, connect, plateau, refuse, until } = require('./fake-node');
 
 const MIB = Buffer.alloc(1 << 20);
@@ -59,7 +58,7 @@ test('closing an iterator ends a loop that waits for it', async (t) => {
   const client = await connect(t, {
     'change/Subscribe': (_request, opened) => {
       call = opened;
-      call.write({ completeTo: 1 });
+      call.write({ completeTo: 1, position: 'p' });
     },
   });
   const subscription = client.subscribe();
@@ -76,7 +75,7 @@ test('a subscription reads a bounded amount ahead', async (t) => {
   const flood = (_request, call) => {
     const more = () => {
       const changes = [{ key: Buffer.from('k'), version: ++sent, value: MIB }];
-      if (sent < 200) call.write({ changes, completeTo: sent }, more);
+      if (sent < 200) call.write({ changes, completeTo: sent, position: 'p' }, more);
     };
     more();
   };
@@ -87,14 +86,15 @@ test('a subscription reads a bounded amount ahead', async (t) => {
 });
 
 test('a subscription whose partial answers move the mark outlasts breaks', async (t) => {
-  const serve = async ({ after }, call) => {
-    call.write({ completeTo: after });
-    call.write({ completeTo: toNumber(after) + 1, partial: true });
+  const serve = async ({ position }, call) => {
+    call.write({ completeTo: Number(position), position });
+    const completeTo = Number(position) + 1;
+    call.write({ completeTo, position: String(completeTo), partial: true });
     await sleep(700);
     call.end();
   };
   const client = await connect(t, { 'change/Subscribe': serve }, { timeoutMs: 3500 });
-  for await (const { completeTo } of client.subscribe({ after: 1n })) if (completeTo === 9n) break;
+  for await (const { completeTo } of client.subscribe({ after: '1' })) if (completeTo > 8n) break;
 });
 
 test('more subscriptions than one connection takes leave room for other calls', async (t) => {
@@ -104,7 +104,7 @@ test('more subscriptions than one connection takes leave room for other calls', 
     {
       'change/Subscribe': (_request, call) => {
         peers.add(call.getPeer());
-        call.write({ completeTo: 1 });
+        call.write({ completeTo: 1, position: 'p' });
       },
     },
     { timeoutMs: 60_000 },

@@ -31,6 +31,25 @@ test('gets that wait share a call, and one that is refused does not fail the oth
   assert.deepEqual(calls, ['bc', 'dxe', 'd', 'x', 'e']);
 });
 
+test('getMany asks once for each new key, and shows the writes of the run', async (t) => {
+  const calls = [];
+  const commit = answer((request) => {
+    if (request.withinRun) calls.push(request.operations.map(({ get }) => get.key).join(''));
+    return request.withinRun ? echo(request) : { success: true };
+  });
+  const client = await connect(t, { 'txn/Commit': commit }, PATIENT);
+  const values = await client.transaction(async (tx) => {
+    tx.set('s', 'own');
+    tx.delete('d');
+    tx.add('1', 2);
+    const first = await tx.getMany([...'asda1']);
+    const later = await Promise.all([tx.getMany([...'ab']), tx.get('c'), tx.getMany([])]);
+    return [...first, ...later.flat()];
+  });
+  assert.equal(values.join(), 'a,own,,a,3,a,b,c');
+  assert.deepEqual(calls, ['a1', 'bc']);
+});
+
 test('a generator, which would never run, is refused as the function', async (t) => {
   const client = await connect(t, {}, PATIENT);
   async function* body(tx) {
@@ -81,9 +100,8 @@ test('an idempotency key or a kept expiry is never dropped', async (t) => {
     () => client.set('k', 'v', { keepExpiry: true, lease: 1n }),
     () => client.batch([set], named),
     () => client.batch([{ ...set, ...named }]),
-    () => client.batch([{ ...set, type: 'compareAndSet', expectedAbsent: true, keepExpiry: true }]),
     () => client.commit({ operations: [{ ...set, ...named }] }),
-    () => client.pipeline().set('k', 'v', named),
+    () => client.pipeline().set('k', 'v', { idempotencyKey: '' }),
     () => client.logs('l').producer('s', named),
     () => client.transaction((tx) => tx.add('k', 1, named)),
     () => client.transaction(() => {}, { ...named, readOnly: true }),

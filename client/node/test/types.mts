@@ -55,4 +55,8 @@ await client.batch([{ type: 'compareAndSet', ...leased }]);
 
 const batches = await client.subscribe({ prefix: 'a' });
 for await (const { completeTo } of batches) completeTo satisfies bigint;
+for await (const { position } of batches) await client.subscribe({ after: position });
+await batches.acknowledge();
+// @ts-expect-error A version is no position.
+client.subscribe({ after: await client.snapshot() });
 for await (const record of client.logs('l').read('s')) await client.logs('l').append('t', [record]);

@@ -40,6 +40,12 @@ const isOurs = (symbol) => symbol.declarations[0].getSourceFile().fileName.start
 const mayBeUndefined = (type) => checker.getNonNullableType(type) !== type;
 const unique = (items) => [...new Map(items.map((each) => [JSON.stringify(each), each])).values()];
 
+/** The tag `@advice` of a field becomes a part of the error for a value that it does not take. */
+function adviceOf(field) {
+  const tags = field.getJsDocTags(checker).filter(({ name }) => name === 'advice');
+  return tags.map(({ text }) => ({ advice: ts.displayPartsToString(text).replace(/\s+/g, ' ') }));
+}
+
 function alternativesOf(given) {
   const type = given.isTypeParameter() ? checker.getBaseConstraintOfType(given) : given;
   const absent = ts.TypeFlags.Undefined | ts.TypeFlags.Never;
@@ -74,6 +80,7 @@ function recordOf(variants) {
     const found = variants.flatMap((each) => each.getProperty(name) ?? []);
     const required = found.filter((field) => !mayBeUndefined(checker.getTypeOfSymbol(field)));
     const shape = shapeOf(found.map((field) => checker.getTypeOfSymbol(field)));
+    shape.push(...unique(found.flatMap(adviceOf)));
     if (shape.length > 0) fields[required.length < variants.length ? `${name}?` : name] = shape;
   }
   const text = JSON.stringify(fields);

@@ -1,11 +1,24 @@
 // The types for subscriptions and for waiting on changes.
 
-import type { Bytes, CallOptions, InCollection, Interval } from './basics';
+import type { Bytes, CallOptions, Cursor, InCollection, Interval } from './basics';
 
-/** The options of a subscription. */
+/** A subscription begins now, unless one of `after`, `afterVersion` and `name` is given. */
 export interface SubscribeOptions extends Interval, CallOptions {
-  /** The changes above this version are delivered. It is not 0. The default is from now on. */
-  after?: bigint | undefined;
+  /**
+   * The changes behind this position of a batch are delivered. A position of another cluster,
+   * collection or history gives a `HistoryGoneError`.
+   * @advice save the position of each batch, and pass the version of a snapshot as afterVersion
+   */
+  after?: string | undefined;
+  /** The changes above this version, such as that of a snapshot, are delivered. It is not 0. */
+  afterVersion?: bigint | undefined;
+  /**
+   * The subscription goes on at the stored position of this named subscriber, and takes the name
+   * over from any earlier one. The interval must be that of the subscriber.
+   */
+  name?: string | undefined;
+  /** Each change also has what its key held before. This needs a collection of the type `kv`. */
+  previous?: boolean | undefined;
   /** Only the changes of each key are ordered. Those above the mark may come twice. */
   byKey?: boolean | undefined;
   /** The changes come without values. */
@@ -15,24 +28,99 @@ export interface SubscribeOptions extends Interval, CallOptions {
 /** One write or deletion. */
 export interface Change {
   key: Buffer;
-  /** The changes of one transaction have the same version. */
+  /** The changes of one transaction have the same version, which others may share. */
   version: bigint;
   deleted: boolean;
+  /** The key was deleted because it had expired. */
+  expired: boolean;
   /** The new value is `undefined` for a deletion, and with `keysOnly`. */
   value: Buffer | undefined;
-  /** The key is absent from this version on, without a further change. */
+  /** The key is absent from this version on. The change that says so comes later. */
   expires: bigint | undefined;
   /** This is the lease of the key, if it has one. */
   lease: bigint | undefined;
   /** This names the changed part of a stream or a metric. It is empty for plain keys. */
   position: Buffer;
+  /** The changes of one transaction have the same number. It is `undefined` outside of one. */
+  transaction: bigint | undefined;
+  /** With the option `previous`, this is what the key held before, unless it was absent. */
+  previous: PreviousValue | undefined;
+}
+
+/** A value that a change has replaced or deleted. It may have expired before that. */
+export interface PreviousValue {
+  /** The value is `undefined` with `keysOnly`. */
+  value: Buffer | undefined;
+  /** This is the version of its write. */
+  version: bigint;
+  expires: bigint | undefined;
+  lease: bigint | undefined;
 }
 
 /** Some changes, or only a new mark. */
 export interface ChangeBatch {
   changes: Change[];
-  /** Every change up to this version has been delivered. Pass it as `after` to resume. */
+  /** Every change up to this version has been delivered. */
   completeTo: bigint;
+  /** Save this text once the batch is processed, and pass it as `after` to resume. */
+  position: string;
+}
+
+/**
+ * The batches of a subscription. With a name, asking for a batch marks the former one as processed.
+ * The cluster gets that mark about once a second and at the end, so other batches come again.
+ */
+export interface Subscription extends Cursor<ChangeBatch> {
+  /**
+   * Stores at once that the batch in hand is processed, also after the loop has ended. It needs a
+   * name, and gives a `FailedPreconditionError` if another subscription has taken that over.
+   */
+  acknowledge(options?: CallOptions): Promise<void>;
+}
+
+/** A subscription that a program may await, like any `Beginning`. It then has its name, too. */
+export interface BeginningSubscription extends Subscription, Promise<Subscription> {}
+
+/** A subscriber whose position the cluster stores. */
+export interface Subscriber {
+  name: string;
+  /** This user has made it. It is empty in a cluster without users. */
+  user: string;
+  /** Both bounds of the interval are empty for a subscriber of another user. */
+  start: Buffer;
+  end: Buffer;
+  /** It has acknowledged every change up to this version. */
+  completeTo: bigint;
+  /** This is the age of that version. */
+  lagMs: number;
+}
+
+/** The options of a new subscriber. */
+export interface CreateSubscriberOptions extends Interval, CallOptions {
+  /**
+   * The subscriber begins behind this position of a batch. The default is from now on.
+   * @advice pass the position of a batch of a subscription
+   */
+  after?: string | undefined;
+}
+
+/** The options of the removal of a subscriber. */
+export interface RemoveSubscriberOptions extends CallOptions, InCollection {
+  /** The subscriber is that of this user instead of the caller's, which needs `operate`. */
+  user?: string | undefined;
+}
+
+/** The calls for named subscribers. A name belongs to its user and its collection. */
+export interface Subscribers {
+  /**
+   * Makes a subscriber in a collection that retains its history. The name has 1 to 64 letters,
+   * digits, dots, hyphens and underscores. One that is in use gives an `AlreadyExistsError`.
+   */
+  create(name: string, options?: CreateSubscriberOptions): Promise<Subscriber>;
+  /** Lists the caller's subscribers, or with the right `inspect` those of all users. */
+  list(options?: CallOptions & InCollection): Promise<Subscriber[]>;
+  /** Removes a subscriber with its position, and says whether it existed. */
+  remove(name: string, options?: RemoveSubscriberOptions): Promise<boolean>;
 }
 
 /** The options of a watch. */

@@ -1,10 +1,11 @@
 // The client, from which all calls begin.
 
-import type { Beginning, Bytes, CallOptions, Cursor, InCollection, Interval } from './basics';
+import type { Bytes, CallOptions, Cursor, InCollection, Interval } from './basics';
 import type { Cache, CacheOptions } from './caches';
 import type {
-  ChangeBatch,
+  BeginningSubscription,
   SubscribeOptions,
+  Subscribers,
   WaitOptions,
   WaitResult,
   WatchOptions,
@@ -108,6 +109,8 @@ export class Client implements KeyCalls, AsyncDisposable {
   readonly collections: Catalog;
   /** These calls grant and end client leases. */
   readonly leases: Leases;
+  /** These calls create, list and remove named subscribers. */
+  readonly subscribers: Subscribers;
 
   /** Reads a key, and resolves to `null` if it does not exist. */
   get(key: Bytes, options?: ReadOptions): Promise<Entry | null>;
@@ -130,11 +133,12 @@ export class Client implements KeyCalls, AsyncDisposable {
     amount: bigint | number,
     options?: CallOptions & InCollection & Expiry & Idempotent,
   ): Promise<bigint>;
-  /** Counts the keys of an interval at one moment, by scanning them without their values. */
+  /** Counts the keys of an interval at one moment. The cluster sends only their number. */
   count(options?: CountOptions): Promise<number>;
   /**
-   * Removes the keys of an interval a page at a time, and resolves to their number. It needs a
-   * prefix or a bound. After any error some may be gone, and the call is safe to repeat.
+   * Removes the keys of an interval that were written before the call, and resolves to their
+   * number. It needs a prefix or a bound. It works in steps, so readers see its progress, and after
+   * an error some keys may be gone.
    */
   deleteInterval(options: Interval & CallOptions): Promise<number>;
   /** Reads the entries of an interval in order, as they were at one moment. */
@@ -159,7 +163,7 @@ export class Client implements KeyCalls, AsyncDisposable {
    * two seconds, the oldest first.
    */
   transaction<T>(body: TransactionBody<T>, options?: TransactionOptions): Promise<T>;
-  /** Chooses one version for the intervals, and keeps it readable. Pass it as `at` or `after`. */
+  /** Chooses one version for the intervals, and keeps it readable for `at` and `afterVersion`. */
   snapshot(intervals?: Interval | readonly Interval[], options?: SnapshotOptions): Promise<bigint>;
   /** Keeps the version of a snapshot readable for longer. */
   prolongSnapshot(
@@ -173,7 +177,7 @@ export class Client implements KeyCalls, AsyncDisposable {
    * is empty and says where the subscription starts. Later ones may be empty too. Once the call is
    * awaited, no later write is missed.
    */
-  subscribe(options?: SubscribeOptions): Beginning<ChangeBatch>;
+  subscribe(options?: SubscribeOptions): BeginningSubscription;
   /** Delivers the present state of a key and then newer ones. It may skip states in between. */
   watch(key: Bytes, options?: WatchOptions): Cursor<Entry | null>;
   /** Waits until a key or an interval changes. It misses no change, but may report one too many. */

@@ -49,13 +49,13 @@ export interface Leased {
 export interface KeptExpiry {
   /**
    * A key that exists keeps its expiry and its lease, and `expiresAfterMs` applies only if the
-   * write creates the key. Without that, a single set of an absent key gives a
-   * `FailedPreconditionError`. It excludes `lease`, and a batch refuses it.
+   * write creates the key. Without that, a set of an absent key gives a `FailedPreconditionError`.
+   * It excludes `lease`.
    */
   keepExpiry?: boolean | undefined;
 }
 
-/** Makes a write safe to repeat. Batches, pipelines and producers refuse this. */
+/** Makes a write safe to repeat. Batches and producers refuse this. */
 export interface Idempotent {
   /**
    * This names the write with at most 256 bytes, such as the number of an order. For 24 hours after
@@ -162,12 +162,46 @@ export interface Scan<T = Entry> extends Cursor<T> {
   readonly version: bigint | undefined;
 }
 
+/** An operation of a batch or a commit cannot have these options of a single call. */
+export interface NotInPart {
+  /** @advice all operations share one request, so give it to the whole call or use a pipeline */
+  timeoutMs?: never;
+  /** @advice all operations share one request, so give it to the whole call or use a pipeline */
+  signal?: never;
+  /** @advice it names a whole request, so give it to a single call, a pipeline or a whole commit */
+  idempotencyKey?: never;
+}
+
+/** A get of a batch or a commit cannot have these options of a single call. */
+export interface NotInPartialGet {
+  /** @advice the gets share one option, so give it to a whole batch, a single call or a pipeline */
+  at?: never;
+  /** @advice the gets share one option, so give it to a whole batch, a single call or a pipeline */
+  readIndex?: never;
+  /** @advice batches and commits read at the leaders, so use a single call or a pipeline */
+  stalenessMs?: never;
+  /** @advice batches and commits do not wait for a version, so use a single call or a pipeline */
+  atLeastVersion?: never;
+}
+
+/** An operation of a batch cannot have these options of a single call. */
+export interface NotInBatch extends NotInPart {
+  /** @advice a batch stays in one collection, so give it to the whole batch or use a pipeline */
+  collection?: never;
+  /** @advice a batch cannot check a lease, so use a single call, a pipeline or a commit */
+  lease?: never;
+  /** @advice a batch has one answer, so give it to the whole batch, a single call or a pipeline */
+  quorum?: never;
+}
+
 /** One operation of a batch. */
-export type BatchOperation =
-  | { type: 'get'; key: Bytes }
-  | ({ type: 'set'; key: Bytes; value: Bytes } & Expiry & Leased)
-  | ({ type: 'compareAndSet'; key: Bytes; value: Bytes } & Expectation & Expiry & { lease?: never })
-  | { type: 'delete'; key: Bytes };
+export type BatchOperation = NotInBatch &
+  (
+    | ({ type: 'get'; key: Bytes } & NotInPartialGet)
+    | ({ type: 'set'; key: Bytes; value: Bytes } & Expiry & KeptExpiry)
+    | ({ type: 'compareAndSet'; key: Bytes; value: Bytes } & Expectation & Expiry & KeptExpiry)
+    | { type: 'delete'; key: Bytes }
+  );
 
 /** Maps each type of operation to its result. */
 export interface ResultsByType {
@@ -186,12 +220,12 @@ export type BatchResults<T extends readonly BatchOperation[]> = {
   -readonly [I in keyof T]: Settled<ResultsByType[T[I]['type']]>;
 };
 
-/** The options of a batch. */
+/** The options of a batch. With `at`, it may have only gets. */
 export interface BatchOptions
   extends CallOptions,
     InCollection,
     Durability,
-    Pick<ReadOptions, 'readIndex'> {}
+    Pick<ReadOptions, 'at' | 'readIndex'> {}
 
 /** The calls for single keys, which a client and a pipeline both have. */
 export interface KeyCalls {

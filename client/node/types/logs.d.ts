@@ -26,8 +26,19 @@ export interface LogRecord {
   timeMs: number;
 }
 
+/** A record that `read` has given. */
+export interface ReadRecord extends LogRecord {
+  /**
+   * Save this text for each partition, and pass it as `after` to go on behind the record. It is
+   * made on request, so a copy of the record lacks it.
+   */
+  readonly position: string;
+}
+
 /** A record that was read, perhaps with changes. Its key, value and headers are appended. */
-export interface CopiedRecord extends NewRecord, Omit<LogRecord, keyof NewRecord> {}
+export interface CopiedRecord extends NewRecord, Omit<LogRecord, keyof NewRecord> {
+  position?: string | undefined;
+}
 
 /** The options of an append. */
 export interface AppendOptions extends CallOptions, Durability, Idempotent {
@@ -53,10 +64,17 @@ export interface AppendResult {
   early: boolean;
 }
 
-/** A read begins at the oldest record, unless one of the `from` options is given. */
+/** A read begins at the oldest record, unless `after` or a `from` option is given. */
 export interface LogReadOptions extends Omit<ReadOptions, 'collection' | 'readIndex'> {
   /** The default is all partitions. Without `follow`, they come one after another. */
   partition?: number | undefined;
+  /**
+   * The read goes on behind these positions of records, at most one for each partition. Other
+   * partitions begin at their oldest record. A position of another cluster, stream or history gives
+   * a `HistoryGoneError`.
+   * @advice save the position of each record, or pass an offset as fromOffset
+   */
+  after?: string | readonly string[] | undefined;
   /** It needs `partition` if the stream has several. */
   fromOffset?: Offset | undefined;
   /** The read begins at the first record whose time is at least this. */
@@ -185,7 +203,7 @@ export interface Logs {
    */
   member(stream: Bytes, options: MemberOptions): Cursor<Delivery>;
   /** Reads the records of each partition in order, and resumes when a node fails. */
-  read(stream: Bytes, options?: LogReadOptions): Beginning<LogRecord>;
+  read(stream: Bytes, options?: LogReadOptions): Beginning<ReadRecord>;
   /** Removes the records below `before`, which may lie beyond the end only with `beyondEnd`. */
   trim(
     stream: Bytes,

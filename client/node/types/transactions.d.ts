@@ -3,10 +3,13 @@
 import type { Bytes, CallOptions, InCollection, Interval } from './basics';
 import type {
   DeleteResult,
+  Durability,
   Expiry,
   Idempotent,
   KeptExpiry,
   Leased,
+  NotInPart,
+  NotInPartialGet,
   PartialEntry,
   SetResult,
 } from './keys';
@@ -20,16 +23,17 @@ export type Comparison = InCollection & { key: Bytes } & (
     | { present: true }
   );
 
-/** One step of a commit. Gets see the state before the commit's writes. */
+/** One step of a commit. Gets see the state before its writes, which always reach a quorum. */
 export type CommitOperation = InCollection &
+  NotInPart &
   (
-    | { type: 'get'; key: Bytes }
-    | ({ type: 'set'; key: Bytes; value: Bytes } & Expiry & Leased & KeptExpiry)
+    | ({ type: 'get'; key: Bytes } & NotInPartialGet)
+    | ({ type: 'set'; key: Bytes; value: Bytes } & Expiry & Leased & KeptExpiry & Durability)
     | { type: 'delete'; key: Bytes }
   );
 
 /** A step of a commit that does what the client's `add` does. */
-export interface AddOperation extends InCollection, Expiry {
+export interface AddOperation extends InCollection, Expiry, NotInPart {
   type: 'add';
   key: Bytes;
   amount: bigint | number;
@@ -114,9 +118,12 @@ export interface TransactionOptions extends CallOptions, InCollection, Idempoten
 export interface Transaction {
   /** Reads the value of a key, and resolves to `null` if it does not exist. */
   get(key: Bytes, options?: InCollection): Promise<Buffer | null>;
-  /** Reads an interval in order, and protects it against new, changed and deleted keys. */
+  /**
+   * Reads an interval in order, and protects it against new, changed and deleted keys. If the limit
+   * stops it, the keys behind the last row are not protected.
+   */
   scan(
-    options?: Interval & { limit?: number | undefined },
+    options?: Interval & { limit?: number | undefined; reverse?: boolean | undefined },
   ): Promise<{ key: Buffer; value: Buffer }[]>;
   /** Writes a key at the commit. `keepExpiry` keeps the expiry that its own writes have left. */
   set(key: Bytes, value: Bytes, options?: InCollection & Expiry & Leased & KeptExpiry): void;
@@ -128,8 +135,10 @@ export interface Transaction {
   setPosition(position: LogPosition): void;
 }
 
-/** The transaction that a client passes to its body, which can also add and append. */
+/** The transaction that a client passes to its body, which has further calls. */
 export interface FullTransaction extends Transaction {
+  /** Reads many keys in one round trip, and resolves to their values in the same order. */
+  getMany(keys: readonly Bytes[], options?: InCollection): Promise<(Buffer | null)[]>;
   /** Adds to a key at the commit, as the client's `add` does. It does not read the key. */
   add(key: Bytes, amount: bigint | number, options?: InCollection & Expiry): void;
   /** Appends records to a stream of a log at the commit. */

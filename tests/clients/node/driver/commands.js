@@ -56,6 +56,10 @@ class Session {
     }
   }
 
+  acknowledge(command) {
+    return this.#cursor.acknowledge(pick.call(command));
+  }
+
   async stop() {
     await this.#cursor?.close();
   }
@@ -105,6 +109,7 @@ async function commit({ client }, c) {
 /** A step returns `undefined` unless it reads. */
 const STEPS = {
   get: (tx, step) => tx.get(step.key, pick.collection(step)),
+  get_many: (tx, step) => tx.getMany(step.keys, pick.collection(step)),
   scan: (tx, step) => tx.scan(pick.stepScan(step)),
   set: (tx, step) => tx.set(step.key, step.value, pick.stepWrite(step)),
   delete: (tx, step) => tx.delete(step.key, pick.stepWrite(step)),
@@ -142,7 +147,7 @@ async function transaction({ client }, c) {
       try {
         const read = await STEPS[step.op](tx, step);
         if (read === undefined) continue;
-        const reads = step.op === 'get_at_once' ? read : [read];
+        const reads = ['get_at_once', 'get_many'].includes(step.op) ? read : [read];
         state.reads.push(...reads);
         state.allReads.push(...reads);
       } catch (error) {
@@ -155,9 +160,16 @@ async function transaction({ client }, c) {
   return { ...state, ...ending };
 }
 
-function batchOf({ completeTo, changes }) {
-  return { completeTo, changes: changes.map(({ position: _, ...change }) => change) };
+function batchOf({ changes, ...marks }) {
+  return { ...marks, changes: changes.map(({ position: _, ...change }) => change) };
 }
+
+function subscribe(s, c) {
+  const cursorOf = (all) => s.client.subscribe(pick.subscribe({ ...all, name: c.subscriber }));
+  return s.open(c, cursorOf, batchOf);
+}
+
+const subscriberOf = ({ name, ...rest }) => ({ subscriber: name, ...rest });
 
 async function snapshot({ client }, c) {
   const [span, options] = [pick.span(c), pick.snapshot(c)];
@@ -316,9 +328,18 @@ const COMMANDS = {
   commit,
   transaction,
   snapshot,
-  subscribe: (s, c) => s.open(c, (options) => s.client.subscribe(pick.subscribe(options)), batchOf),
+  subscribe,
+  acknowledge: (s, c) => s.acknowledge(c),
+  create_subscriber: (s, c) =>
+    s.client.subscribers.create(c.subscriber, pick.createSubscriber(c)).then(subscriberOf),
+  list_subscribers: async (s, c) =>
+    (await s.client.subscribers.list(pick.listSubscribers(c))).map(subscriberOf),
+  remove_subscriber: async (s, c) => ({
+    found: await s.client.subscribers.remove(c.subscriber, pick.removeSubscriber(c)),
+  }),
   watch: (s, c) => s.open(c, (options) => s.client.watch(c.key, pick.watch(options))),
-  wait_for_change: (s, c) => s.client.waitForChange(pick.wait(c)),
+  wait_for_change: (s, c) =>
+    s.client.waitForChange(pick.wait({ ...c, after: c.after && BigInt(c.after) })),
   async lease_grant(s, c) {
     s.lease = await s.client.leases.grant(c.ttlMs, pick.call(c));
     return { lease: s.lease.id };
@@ -337,7 +358,7 @@ const COMMANDS = {
   lock,
   lock_lost: (s, c) => awaitLoss(s.lock, c),
   lock_set(s, c) {
-    const operations = [operationOf({ ...c, op: 'set' })];
+    const operations = [pick.guardedSet({ ...c, type: 'set' })];
     return s.client.commit({ comparisons: [s.lock.guard], operations }, pick.call(c));
   },
   unlock: (s, c) => s.lock.release(pick.call(c)),
@@ -369,8 +390,10 @@ const COMMANDS = {
   log_append: (s, c) =>
     logs(s, c).append(c.stream, c.records, pick.append({ ...c, time: c.timeMs })),
   log_read: (s, c) =>
-    s.open(c, (options) =>
-      logs(s, c).read(c.stream, pick.read({ ...options, fromTime: c.fromTimeMs })),
+    s.open(
+      c,
+      (options) => logs(s, c).read(c.stream, pick.read({ ...options, fromTime: c.fromTimeMs })),
+      (record) => ({ ...record, position: record.position }),
     ),
   log_trim: (s, c) => logs(s, c).trim(c.stream, pick.trim(c)),
   log_describe: (s, c) => logs(s, c).describe(c.stream, pick.describe(c)),

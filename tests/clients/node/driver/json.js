@@ -20,7 +20,7 @@ const BIGINTS = new Set([
   'version',
   'expectedVersion',
   'at',
-  'after',
+  'afterVersion',
   'atLeastVersion',
   'lease',
   'claim',

@@ -8,6 +8,7 @@ const KEPT = 'expiresAfterMs lease keepExpiry';
 const WRITE = `${CALL} collection idempotencyKey`;
 const SCAN = `${CALL} ${SPAN} ${STATE} readIndex limit snapshot eachPage pageSize`;
 const POSITION = 'group partition nextOffset claim expectedOffset';
+const LOG_START = 'after fromOffset fromTime fromEnd fromGroup';
 const OBJECT_READ = `${CALL} at readIndex`;
 
 const FIELDS = {
@@ -27,15 +28,19 @@ const FIELDS = {
   interval: `${CALL} ${SPAN}`,
   batch: `${CALL} collection readIndex quorum`,
   pipeline: `${CALL} unordered`,
-  operation: `type collection key value amount idempotencyKey ${KEPT} ${EXPECTED}`,
+  operation: `type key value amount quorum readIndex ${WRITE} ${STATE} ${KEPT} ${EXPECTED}`,
+  guardedSet: `type collection key value ${KEPT}`,
   comparison: 'collection key value version absent present',
   commit: `${CALL} idempotencyKey`,
   transaction: `${WRITE} readOnly collections`,
-  stepScan: `${SPAN} limit`,
+  stepScan: `${SPAN} limit reverse`,
   stepWrite: `collection idempotencyKey ${KEPT}`,
   stepPosition: `collection stream ${POSITION}`,
   snapshot: `${CALL} holdMs`,
-  subscribe: `${CALL} ${SPAN} after byKey keysOnly`,
+  subscribe: `${CALL} ${SPAN} after afterVersion name byKey keysOnly previous`,
+  createSubscriber: `${CALL} ${SPAN} after`,
+  listSubscribers: `${CALL} collection`,
+  removeSubscriber: `${CALL} collection user`,
   watch: `${CALL} collection`,
   wait: `${CALL} ${SPAN} key after waitMs`,
   campaign: `${CALL} ttlMs waitMs`,
@@ -45,7 +50,7 @@ const FIELDS = {
   durable: `${CALL} quorum idempotencyKey`,
   member: `${CALL} group ttlMs processingTimeoutMs limit skipTrimmed`,
   append: `${CALL} quorum idempotencyKey partition spread expectedOffset time`,
-  read: `${CALL} ${STATE} partition fromOffset fromTime fromEnd fromGroup follow limit skipTrimmed`,
+  read: `${CALL} ${STATE} ${LOG_START} partition follow limit skipTrimmed`,
   trim: `${CALL} partition before beyondEnd`,
   describe: `${CALL} group at`,
   list: `${CALL} prefix`,
