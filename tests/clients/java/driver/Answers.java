@@ -30,10 +30,20 @@ import rasputin.client.RecordResult;
 import rasputin.client.Results;
 import rasputin.client.SetResult;
 import rasputin.client.StreamInfo;
+import rasputin.client.Subscriber;
 import rasputin.client.Summary;
 
 /** Converts results to maps, lists and plain values, which Gson then writes. */
 final class Answers {
+  /** The library's types cannot express a command, so the compiler would refuse its arguments. */
+  static final class Unsayable extends RuntimeException {
+    private static final long serialVersionUID = 1;
+
+    Unsayable(String message) {
+      super(message);
+    }
+  }
+
   private Answers() {}
 
   /** Takes names and values in turn. */
@@ -50,6 +60,9 @@ final class Answers {
       return fields("ok", call.get());
     } catch (RasputinException e) {
       return fields("error", e);
+    } catch (Unsayable e) {
+      return fields("error", fields("code", "INVALID_ARGUMENT", "reason", "INVALID_ARGUMENT",
+          "message", e.getMessage(), "outcome_unknown", false));
     }
   }
 
@@ -102,10 +115,16 @@ final class Answers {
     } else if (value instanceof Election.Leader leader) {
       return fields("name", leader.name(), "term", leader.term());
     } else if (value instanceof ChangeBatch batch) {
-      return fields("complete_to", batch.completeTo(), "changes", batch.changes());
+      return fields("complete_to", batch.completeTo(), "changes", batch.changes(),
+          "position", batch.position());
     } else if (value instanceof Change change) {
       return fields("key", change.key(), "value", change.value(), "version", change.version(),
-          "deleted", change.deleted());
+          "deleted", change.deleted(), "expired", change.expired(),
+          "transaction", change.transaction(), "previous", change.previous());
+    } else if (value instanceof Subscriber one) {
+      return fields("subscriber", one.name(), "user", one.user(), "start", one.range().start(),
+          "end", one.range().end(), "complete_to", one.completeTo(),
+          "lag_ms", one.lag().toMillis());
     }
     return ofOtherTypes(value);
   }
@@ -113,7 +132,8 @@ final class Answers {
   private static Object ofOtherTypes(Object value) {
     if (value instanceof LogEntry entry) {
       return fields("offset", entry.offset(), "key", entry.key(), "value", entry.value(),
-          "headers", entry.headers(), "time_ms", entry.time(), "partition", entry.partition());
+          "headers", entry.headers(), "time_ms", entry.time(), "partition", entry.partition(),
+          "position", entry.history().isEmpty() ? null : entry.position());
     } else if (value instanceof LogRecord.Header header) {
       return of(List.of(header.name(), header.value()));
     } else if (value instanceof StreamInfo.Partition one) {

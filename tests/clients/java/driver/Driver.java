@@ -35,6 +35,7 @@ import rasputin.client.LogProducer;
 import rasputin.client.Pipeline;
 import rasputin.client.RasputinClient;
 import rasputin.client.RasputinException;
+import rasputin.client.Subscription;
 
 /** Runs the suite's commands. Its argument chooses the interface for single calls. */
 public final class Driver {
@@ -148,6 +149,7 @@ public final class Driver {
       case "close" -> close();
       case "next" -> next(command.integer("count"));
       case "stop" -> stop();
+      case "acknowledge" -> acknowledge();
       case "parallel" -> parallel(command.parts("commands"));
       case "lease" -> lease(command, command.timed(client.leases(), Leases::withTimeout));
       case "end" -> leaveUnclosed(command);
@@ -208,6 +210,11 @@ public final class Driver {
     if (cursor != null) {
       cursor.close();
     }
+    return null;
+  }
+
+  private Object acknowledge() {
+    ((Subscription) cursor).acknowledge();
     return null;
   }
 

@@ -7,15 +7,14 @@ import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.TimeUnit;
+import java.util.stream.Stream;
 import rasputin.client.AddOperation;
 import rasputin.client.Bytes;
-import rasputin.client.ChangeBatch;
 import rasputin.client.ChangeWait;
 import rasputin.client.Commit;
 import rasputin.client.CommitResult;
 import rasputin.client.CompareAndSetOperation;
 import rasputin.client.Condition;
-import rasputin.client.Cursor;
 import rasputin.client.Expected;
 import rasputin.client.GetOperation;
 import rasputin.client.KeyCollection;
@@ -28,6 +27,7 @@ import rasputin.client.ScanOptions;
 import rasputin.client.SetOperation;
 import rasputin.client.Snapshot;
 import rasputin.client.SubscribeOptions;
+import rasputin.client.Subscription;
 import rasputin.client.Transaction;
 import rasputin.client.TransactionOptions;
 import rasputin.client.WaitResult;
@@ -54,6 +54,7 @@ final class KeyCommands {
   }
 
   Object run() {
+    String subscriber = command.text("subscriber");
     return switch (command.op()) {
       case "batch" -> batch(operations("operations").stream().<Operation<?>>map(this::inBatch)
           .toList());
@@ -68,6 +69,11 @@ final class KeyCommands {
       case "transaction" -> transaction();
       case "snapshot" -> snapshot(command);
       case "subscribe" -> driver.open(() -> subscribe(command));
+      case "create_subscriber" -> command.has("after")
+          ? keys.subscribers().create(subscriber, command.range(), command.text("after"))
+          : keys.subscribers().create(subscriber, command.range());
+      case "list_subscribers" -> keys.subscribers().list();
+      case "remove_subscriber" -> Answers.fields("found", keys.subscribers().remove(subscriber));
       case "watch" -> driver.open(() -> keys.watch(command.bytes("key")));
       case "wait_for_change" -> waitForChange(command);
       default -> Answers.outcome(execute(operation(command)));
@@ -179,13 +185,16 @@ final class KeyCommands {
     switch (c.op()) {
       case "get" -> reads.add(transaction.get(key));
       case "get_at_once" -> getAtOnce(transaction, c);
+      case "get_many" -> reads.addAll(
+          transaction.getMany(Stream.of(c.texts("keys")).map(Command::decode).toList()));
       case "sleep" -> sleep(c);
       case "set" -> transaction.set(set(c));
       case "delete" -> transaction.delete(key);
       case "scan" -> {
-        var rows = c.has("limit")
-            ? transaction.scan(c.range(), c.integer("limit"))
-            : transaction.scan(c.range());
+        int limit = c.has("limit") ? c.integer("limit") : Integer.MAX_VALUE;
+        var rows = c.flag("reverse")
+            ? transaction.scanReverse(c.range(), limit)
+            : transaction.scan(c.range(), limit);
         reads.add(rows.entrySet().stream()
             .map(row -> Answers.fields("key", row.getKey(), "value", row.getValue()))
             .toList());
@@ -233,9 +242,16 @@ final class KeyCommands {
         "version", driver.call(() -> keys.snapshot(wanted), () -> keys.async().snapshot(wanted)));
   }
 
-  private Cursor<ChangeBatch> subscribe(Command c) {
-    var options =
-        c.has("after") ? SubscribeOptions.after(c.number("after")) : SubscribeOptions.fromNow();
+  private Subscription subscribe(Command c) {
+    if (Stream.of("after", "after_version", "subscriber").filter(c::has).count() > 1) {
+      throw new Answers.Unsayable("SubscribeOptions has only one start");
+    }
+    var options = SubscribeOptions.fromNow();
+    options = c.with(options, "after", (o, f) -> SubscribeOptions.after(c.text(f)));
+    options = c.with(options, "subscriber", (o, f) -> SubscribeOptions.named(c.text(f)));
+    options =
+        c.with(options, "after_version", (o, f) -> SubscribeOptions.afterVersion(c.number(f)));
+    options = c.with(options, "previous", (o, f) -> o.previous());
     options = c.with(options, "by_key", (o, f) -> o.byKey());
     return keys.subscribe(c.range(), c.with(options, "keys_only", (o, f) -> o.keysOnly()));
   }

@@ -108,6 +108,7 @@ final class LogCommands {
     options = c.with(options, "follow", (o, f) -> o.follow());
     options = c.with(options, "limit", (o, f) -> o.limit(c.number(f)));
     options = c.with(options, "skip_trimmed", (o, f) -> o.skipTrimmed());
+    options = c.with(options, "after", (o, f) -> o.after(c.texts(f)));
     options = c.with(options, "from_offset", (o, f) -> o.fromOffset(c.number(f)));
     options = c.with(options, "from_time_ms", (o, f) -> o.fromTime(c.time(f)));
     options = c.with(options, "from_end", (o, f) -> o.fromEnd());

@@ -8,7 +8,7 @@ import rasputin.client.internal.KvProto;
 
 /** Sends a batch again while an operation may be repeated. Each keeps its first success. */
 final class BatchCall extends UnaryCall<KvProto.BatchResponse, Results> {
-  private static final Method<KvProto.BatchResponse> BATCH =
+  static final Method<KvProto.BatchResponse> BATCH =
       Method.of("kv.v1.KvService/Batch", KvProto.BatchResponse.parser());
 
   private final List<Operation<?>> operations;
@@ -45,8 +45,8 @@ final class BatchCall extends UnaryCall<KvProto.BatchResponse, Results> {
     var request = KvProto.BatchRequest.newBuilder().setCollection(collection);
     for (Operation<?> operation : operations) {
       operation.checkAsPart();
-      if (operation instanceof SetOperation set && set.request.getKeepExpiry()) {
-        throw Limits.invalid("a batch does not take keepExpiry; use a single call or a commit");
+      if (operation instanceof SetOperation set && set.request.getLeaseId() != 0) {
+        throw takesNoLease();
       }
       if (!operation.collectionOr(collection).equals(collection)) {
         throw Limits.invalid("a batch stays within its collection; use a commit or a pipeline");
@@ -62,6 +62,11 @@ final class BatchCall extends UnaryCall<KvProto.BatchResponse, Results> {
       }
     }
     return Limits.request(request.build());
+  }
+
+  static RasputinException takesNoLease() {
+    return Limits.invalid(
+        "a batch cannot check a lease; use a single call, a pipeline, or a set in a commit");
   }
 
   @Override

@@ -39,7 +39,7 @@ final class CacheState {
       }
     }
     version = batch.completeTo();
-    // No change reports an expiry.
+    // The change that reports an expiry may come much later.
     while (!expiring.isEmpty() && expiryOf(expiring.first()) <= version) {
       erase(expiring.first().key());
     }

@@ -9,8 +9,9 @@ import java.util.List;
  *
  * @param changes The changes, ordered by version and key. A transaction is never divided.
  * @param completeTo The mark. Every change at or below this version has been delivered.
+ * @param position Save this once the batch is processed, for {@link SubscribeOptions#after}.
  */
-public record ChangeBatch(List<Change> changes, long completeTo) {
+public record ChangeBatch(List<Change> changes, long completeTo, String position) {
   /** Makes a batch with an unmodifiable copy of the changes. */
   public ChangeBatch {
     changes = List.copyOf(changes);

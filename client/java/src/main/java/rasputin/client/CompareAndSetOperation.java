@@ -34,13 +34,13 @@ public final class CompareAndSetOperation extends Operation<CompareAndSetResult>
 
   /**
    * Lets a key that exists keep its expiry and its lease. {@link #expiresAfter} then applies only
-   * if this creates the key. It excludes {@link #lease}, and a batch refuses it.
+   * if this creates the key. It excludes {@link #lease}.
    */
   public CompareAndSetOperation keepExpiry() {
     return new CompareAndSetOperation(collection, request.toBuilder().setKeepExpiry(true).build());
   }
 
-  /** Makes a repeat safe if this is executed by itself; see {@link Commit#idempotencyKey}. */
+  /** Makes a repeat of a single call or in a pipeline safe; see {@link Commit#idempotencyKey}. */
   public CompareAndSetOperation idempotencyKey(String key) {
     var changed = request.toBuilder().setIdempotencyKey(Limits.idempotencyKey(key));
     return new CompareAndSetOperation(collection, changed.build());
@@ -81,15 +81,13 @@ public final class CompareAndSetOperation extends Operation<CompareAndSetResult>
   @Override
   KvProto.BatchOperation inBatch() {
     if (request.getLeaseId() != 0) {
-      throw Limits.invalid("a batch takes no lease; use a single call or a pipeline");
-    }
-    if (request.getKeepExpiry()) {
-      throw Limits.invalid("a batch does not take keepExpiry; use a single call or a pipeline");
+      throw BatchCall.takesNoLease();
     }
     var cas = KvProto.CasOperation.newBuilder()
         .setKey(request.getKey())
         .setValue(request.getValue())
-        .setExpiresAfterMs(request.getExpiresAfterMs());
+        .setExpiresAfterMs(request.getExpiresAfterMs())
+        .setKeepExpiry(request.getKeepExpiry());
     switch (request.getExpectedCase()) {
       case EXPECTED_VALUE -> cas.setExpectedValue(request.getExpectedValue());
       case EXPECTED_VERSION -> cas.setExpectedVersion(request.getExpectedVersion());

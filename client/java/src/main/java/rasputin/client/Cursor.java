@@ -43,15 +43,15 @@ public abstract class Cursor<T> implements Iterable<T>, AutoCloseable {
     return StreamSupport.stream(spliterator(), false).onClose(this::close);
   }
 
-  /** Returns the remaining items. Those of a {@link GroupMember} are never split among threads. */
+  /** Returns the remaining items. Those of a member or a named subscriber are never split. */
   @Override
   public final Spliterator<T> spliterator() {
     int traits = Spliterator.ORDERED | Spliterator.NONNULL;
     Spliterator<T> all = Spliterators.spliteratorUnknownSize(items, traits);
-    if (!(this instanceof GroupMember)) {
+    if (!marksByFetching()) {
       return all;
     }
-    // A split reads ahead, and each fetch of a member marks the delivery before it as processed.
+    // A split reads ahead, and so would mark items that are not processed yet.
     return new Spliterators.AbstractSpliterator<T>(Long.MAX_VALUE, traits) {
       @Override
       public boolean tryAdvance(Consumer<? super T> action) {
@@ -77,6 +77,14 @@ public abstract class Cursor<T> implements Iterable<T>, AutoCloseable {
 
   /** Frees what the cursor holds beside its call. Each closing calls it. */
   void cleanUp() {}
+
+  /** Tells whether each fetch marks the item before it as processed. */
+  boolean marksByFetching() {
+    return false;
+  }
+
+  /** Notes that the program gets an item. */
+  void handOut(T item) {}
 
   /** Waits for further items, of which there may be none. It returns null at the end. */
   abstract List<T> fetch();
@@ -127,7 +135,9 @@ public abstract class Cursor<T> implements Iterable<T>, AutoCloseable {
       if (!fetched.hasNext() && !hasNext()) {
         throw new NoSuchElementException();
       }
-      return fetched.next();
+      T item = fetched.next();
+      handOut(item);
+      return item;
     }
 
     private void fetchMore() {

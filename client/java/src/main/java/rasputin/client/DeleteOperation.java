@@ -19,7 +19,7 @@ public final class DeleteOperation extends Operation<DeleteResult> {
     this.request = request;
   }
 
-  /** Makes a repeat safe if this is executed by itself; see {@link Commit#idempotencyKey}. */
+  /** Makes a repeat of a single call or in a pipeline safe; see {@link Commit#idempotencyKey}. */
   public DeleteOperation idempotencyKey(String key) {
     var changed = request.toBuilder().setIdempotencyKey(Limits.idempotencyKey(key));
     return new DeleteOperation(collection, changed.build());

@@ -90,7 +90,8 @@ public final class GetOperation extends Operation<Optional<Entry>> {
   @Override
   KvProto.BatchOperation inBatch() {
     if (request.toBuilder().clearKey().build().getSerializedSize() != 0) {
-      throw Limits.invalid("a get in a batch or a commit cannot have options");
+      throw Limits.invalid("the gets of a batch or a commit are read together, so they take no "
+          + "version or staleness, and a commit no read index; use a single call or a pipeline");
     }
     var get = KvProto.GetOperation.newBuilder().setKey(request.getKey());
     return KvProto.BatchOperation.newBuilder().setGet(get).build();

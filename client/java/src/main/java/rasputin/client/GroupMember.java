@@ -70,7 +70,7 @@ final class GroupMember extends Cursor<Delivery> {
     List<LogEntry> records = new ArrayList<>();
     for (LogProto.Batch batch : next.getBatchesList()) {
       for (int i = 0; i < batch.getRecordsCount(); i++) {
-        records.add(LogEntry.of(partition, batch, i));
+        records.add(LogEntry.of(partition, batch, i, ""));
       }
     }
     GroupPosition position = stream.position(request.getGroup(), partition, inHand.getNextOffset())
@@ -80,6 +80,11 @@ final class GroupMember extends Cursor<Delivery> {
     given = position.given;
     return List.of(new Delivery(partition, records,
         new GroupPosition(position.request.toBuilder(), next.getFailures(), given)));
+  }
+
+  @Override
+  boolean marksByFetching() {
+    return true;
   }
 
   @Override

@@ -3,11 +3,13 @@
 package rasputin.client;
 
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.NavigableMap;
 import java.util.Optional;
 import java.util.TreeMap;
 import java.util.concurrent.TimeUnit;
+import rasputin.client.internal.KvProto;
 
 /** A snapshot of whole collections, which its reads prolong. One thread uses it at a time. */
 final class HeldSnapshot {
@@ -38,10 +40,30 @@ final class HeldSnapshot {
     return new KeyCollection(caller).execute(Operation.get(key).at(version)).map(Entry::value);
   }
 
-  NavigableMap<Bytes, Bytes> scan(Caller caller, KeyRange range, int limit) {
+  /** A get that fails in its batch, as one that does not fit into the answer does, goes singly. */
+  List<Optional<Bytes>> getMany(Caller caller, List<Bytes> keys) {
+    List<Optional<Bytes>> values = new ArrayList<>(keys.size());
+    for (int first = 0; first < keys.size(); first += Limits.BATCH_OPERATIONS) {
+      prepare(caller);
+      var some = keys.subList(first, Math.min(first + Limits.BATCH_OPERATIONS, keys.size()));
+      var request =
+          KvProto.BatchRequest.newBuilder().setCollection(caller.collection()).setAt(version);
+      some.forEach(key -> request.addOperations(Operation.get(key).inBatch()));
+      List<KvProto.BatchResult> results = caller.await(() ->
+          caller.read(BatchCall.BATCH, request.build(), KvProto.BatchResponse::getResultsList));
+      for (int i = 0; i < some.size(); i++) {
+        values.add(i < results.size() && results.get(i).hasGet()
+            ? Entry.of(some.get(i).raw, results.get(i).getGet()).map(Entry::value)
+            : get(caller, some.get(i)));
+      }
+    }
+    return values;
+  }
+
+  NavigableMap<Bytes, Bytes> scan(Caller caller, KeyRange range, ScanOptions options) {
     prepare(caller);
     NavigableMap<Bytes, Bytes> rows = new TreeMap<>();
-    try (Scan scan = Scan.open(caller, range, ScanOptions.defaults().limit(limit).at(version))) {
+    try (Scan scan = Scan.open(caller, range, options.at(version))) {
       for (Entry entry : scan) {
         keep(caller);
         rows.put(entry.key(), entry.value());

@@ -26,8 +26,8 @@ public final class KeyCache implements AutoCloseable {
   private final KeyRange range;
   private final long bytesMax;
   private volatile Future<?> follower;
-  /** The version belongs to this history. Only the thread that loads and follows uses it. */
-  private String history;
+  /** This says where the state goes on. Only the thread that loads and follows uses it. */
+  private SubscribeOptions resumption;
   /** This guards all that follows. */
   private final Object lock = new Object();
   private CacheState state;
@@ -146,7 +146,7 @@ public final class KeyCache implements AutoCloseable {
         checkSize(loaded);
       }
     }
-    history = "";
+    resumption = SubscribeOptions.afterVersion(loaded.version);
     synchronized (lock) {
       state = loaded;
       report(null, false);
@@ -154,10 +154,9 @@ public final class KeyCache implements AutoCloseable {
   }
 
   private void follow() {
-    SubscribeOptions options = SubscribeOptions.after(version());
-    try (Subscription batches = new Subscription(caller, range, options, history)) {
+    try (Subscription batches = new Subscription(caller, range, resumption)) {
       for (ChangeBatch batch : batches) {
-        history = batches.history();
+        resumption = SubscribeOptions.after(batch.position());
         synchronized (lock) {
           state.apply(batch);
           checkSize(state);

@@ -6,7 +6,6 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
-import java.util.stream.IntStream;
 
 /**
  * The keys of one collection. This is a cheap view of its client, and needs no closing. Its calls
@@ -72,37 +71,23 @@ public sealed class KeyCollection implements Operations permits RasputinClient {
     return Scan.open(caller, range, options);
   }
 
-  /** Counts the keys of an interval at one moment, by a scan without their values. */
+  /** Counts the keys of an interval at one moment. The cluster sends only their number. */
   public long count(KeyRange range) {
     return count(range, ScanOptions.defaults());
   }
 
-  /** Counts the keys of an interval at one moment, by a scan without their values. */
+  /** Counts the keys of an interval at one moment. The cluster sends only their number. */
   public long count(KeyRange range, ScanOptions options) {
-    try (Scan keys = scan(range, options.keysOnly())) {
-      return keys.stream().count();
-    }
+    return Scan.count(caller, range, options);
   }
 
   /**
-   * Removes the keys of an interval, and returns their number. It is not atomic: after any error
-   * some may be gone, and the call is safe to repeat. The timeout applies to each page. An interval
-   * without any bound is refused.
+   * Removes the keys of an interval that were written before the call, and returns their number.
+   * The cluster works in steps, which each have the timeout. So readers see the progress, and after
+   * an error some keys may be gone. An interval without any bound is refused.
    */
   public long deleteRange(KeyRange range) {
-    if (range.equals(KeyRange.all())) {
-      throw Limits.invalid("the interval has no bound; to delete all keys, start at a zero byte");
-    }
-    long count = 0;
-    try (Scan keys = scan(range, ScanOptions.defaults().keysOnly().eachPage())) {
-      while (keys.iterator().hasNext()) {
-        Results results = batch(keys.stream().limit(ScanOptions.PAGE_ROWS_MAX)
-            .map(entry -> Operation.delete(entry.key())).toList());
-        count += IntStream.range(0, results.size())
-            .filter(i -> ((DeleteResult) results.get(i)).found()).count();
-      }
-    }
-    return count;
+    return caller.await(() -> RangeDeletion.start(caller, range));
   }
 
   /** Executes a commit atomically. A failed condition is a result, not an error. */
@@ -160,8 +145,13 @@ public sealed class KeyCollection implements Operations permits RasputinClient {
    * is empty and says where they begin, and later ones may be empty too. The cursor goes on at
    * another node by itself. It fails if none serves it for the timeout, or if the history is gone.
    */
-  public Cursor<ChangeBatch> subscribe(KeyRange range, SubscribeOptions options) {
-    return new Subscription(caller, range, options, "");
+  public Subscription subscribe(KeyRange range, SubscribeOptions options) {
+    return new Subscription(caller, range, options);
+  }
+
+  /** Returns the calls for the collection's named subscribers. */
+  public Subscribers subscribers() {
+    return new Subscribers(caller);
   }
 
   /** Gives the present state of a key, and then each newer one that it finds. It may skip some. */
@@ -247,9 +237,9 @@ public sealed class KeyCollection implements Operations permits RasputinClient {
       return caller.onThread(() -> KeyCollection.this.count(range));
     }
 
-    /** Starts {@link KeyCollection#deleteRange} on a thread of the client. */
+    /** Starts {@link KeyCollection#deleteRange}. */
     public CompletableFuture<Long> deleteRange(KeyRange range) {
-      return caller.writeOnThread(future -> KeyCollection.this.deleteRange(range));
+      return caller.asyncWrite(() -> RangeDeletion.start(caller, range));
     }
 
     /** Starts {@link KeyCollection#batch}. */

@@ -85,6 +85,21 @@ final class Limits {
     return key;
   }
 
+  /** Refuses an empty position, which the API would take for "not set" [L-44]. */
+  static String position(String position) {
+    if (position.isEmpty()) {
+      throw invalid("the position is empty; pass one that you have saved, or choose another start");
+    }
+    return position;
+  }
+
+  static String subscriber(String name) {
+    if (name.isEmpty()) {
+      throw invalid("the name of the subscriber is empty; give it 1 to 64 characters");
+    }
+    return name;
+  }
+
   static void expiryAndLease(boolean keepsExpiry, long lease) {
     if (keepsExpiry && lease != 0) {
       throw invalid("keepExpiry also keeps the key's lease; leave it or the lease out");

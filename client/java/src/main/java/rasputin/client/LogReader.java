@@ -55,7 +55,7 @@ final class LogReader extends Cursor<LogEntry> {
       // A resumed stream goes too far if it has begun behind trimmed records.
       long passed = batch.getFirstOffset() - place.getNextOffset();
       for (int i = 0; i < batch.getRecordsCount() && passed + i < wanted; i++) {
-        entries.add(LogEntry.of(place.getPartition(), batch, i));
+        entries.add(LogEntry.of(place.getPartition(), batch, i, request.getHistory()));
       }
     }
     advance(place, response.getNextOffset());
@@ -81,7 +81,7 @@ final class LogReader extends Cursor<LogEntry> {
     if (places.isEmpty()) {
       return request.build();
     }
-    LogProto.ReadRequest.Builder rest = request.clone().clearStart();
+    LogProto.ReadRequest.Builder rest = request.clone().clearStart().clearPositions();
     long limit = left;
     if (request.getAllPartitions()) {
       places.forEach(rest::addPlaces);

@@ -112,11 +112,11 @@ public abstract sealed class Operation<R>
   /** Checks the limits [L-7], and returns the bytes of key and values. */
   abstract int check();
 
-  /** Does the same for a part of a batch, a pipeline, a commit or a transaction. */
+  /** Does the same for a part of a batch, a commit or a transaction. */
   final int checkAsPart() {
     if (hasIdempotencyKey()) {
-      throw Limits.invalid("an operation with an idempotency key must be executed by itself; or "
-          + "give the key to a whole commit or transaction");
+      throw Limits.invalid("an idempotency key names a whole request; give it to a single call, a "
+          + "pipeline, or a whole commit or transaction");
     }
     return check();
   }

@@ -68,7 +68,7 @@ final class PipelineQueue implements Cluster.Abortable {
         : new KeyOrder.Line(operation.collectionOr(caller.collection()), operation.key());
     lock.lock();
     try {
-      int bytes = operation.checkAsPart();
+      int bytes = operation.check();
       if (operation instanceof AddOperation) {
         throw AddOperation.misplaced();
       }

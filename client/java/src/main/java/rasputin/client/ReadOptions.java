@@ -4,6 +4,8 @@ package rasputin.client;
 
 import java.time.Duration;
 import java.time.Instant;
+import java.util.Collection;
+import java.util.List;
 import rasputin.client.internal.LogProto;
 
 /** Immutable options of a read of a log. Each method returns a changed copy. */
@@ -23,6 +25,21 @@ public final class ReadOptions {
   public ReadOptions partition(int partition) {
     return new ReadOptions(
         request.toBuilder().setAllPartitions(false).setPartition(Limits.partition(partition)));
+  }
+
+  /** Does the same as {@link #after(Collection)}. */
+  public ReadOptions after(String... positions) {
+    return after(List.of(positions));
+  }
+
+  /**
+   * Goes on behind the saved {@link LogEntry#position}s, at most one for each partition. Other
+   * partitions begin at their oldest record. It excludes any other start. A position of another
+   * cluster, stream or history gives {@link Reason#HISTORY_GONE}.
+   */
+  public ReadOptions after(Collection<String> positions) {
+    return new ReadOptions(request.toBuilder().clearPositions()
+        .addAllPositions(positions.stream().map(Limits::position).toList()));
   }
 
   /** Begins at an offset. If the stream has several partitions, this needs {@link #partition}. */

@@ -36,28 +36,36 @@ final class Reads {
         .toException();
   }
 
-  Optional<Entry> get(Caller caller, Bytes key) {
-    GetOperation get = Operation.get(key);
-    Optional<Entry> entry;
-    if (all.isEmpty()) {
-      entry = new KeyCollection(caller).execute(get);
-    } else {
-      TxnProto.CommitResponse response =
-          check(caller.via(get.leader(caller)), Commit.when().then(get));
-      KvProto.BatchResult result = response.getResultsCount() == 1
-          ? response.getResults(0)
-          : KvProto.BatchResult.getDefaultInstance();
-      if (!result.hasGet()) {
-        throw Failure.bare(Code.INTERNAL, "the node has not answered a get; report this fault")
-            .toException();
-      }
-      entry = get.resultOf(result);
-      note(response, all.size() + 1);
+  /** Reads a key that names its collection, as the first read of the run. */
+  Optional<Entry> getFirst(Caller caller, GetOperation get) {
+    Optional<Entry> entry = new KeyCollection(caller).execute(get);
+    add(get, entry);
+    return entry;
+  }
+
+  /** Reads different keys, which name their collections, with one call. */
+  List<Optional<Entry>> get(Caller caller, List<GetOperation> gets) {
+    TxnProto.CommitResponse response =
+        check(caller.via(gets.get(0).leader(caller)), Commit.when().then(gets));
+    List<KvProto.BatchResult> results = response.getResultsList();
+    if (results.size() != gets.size() || !results.stream().allMatch(KvProto.BatchResult::hasGet)) {
+      throw Failure.bare(Code.INTERNAL, "the node has not answered a get; report this fault")
+          .toException();
     }
+    List<Optional<Entry>> entries = new ArrayList<>(gets.size());
+    for (int i = 0; i < gets.size(); i++) {
+      entries.add(gets.get(i).resultOf(results.get(i)));
+      add(gets.get(i), entries.get(i));
+    }
+    note(response, all.size());
+    return entries;
+  }
+
+  private void add(GetOperation get, Optional<Entry> entry) {
+    Bytes key = new Bytes(get.key());
     Condition read =
         entry.isEmpty() ? Condition.absent(key) : Condition.hasVersion(key, entry.get().version());
-    all.add(read.in(caller.collection()));
-    return entry;
+    all.add(read.in(get.collection));
   }
 
   /** Takes the parts of a scanned interval. This must succeed before the function sees the rows. */

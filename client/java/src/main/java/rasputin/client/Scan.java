@@ -35,6 +35,8 @@ public final class Scan extends Cursor<Entry> {
   private ByteString lastKey;
   private ByteString resumeKey;
   private long remaining;
+  /** The responses of a count have stood for this many keys. */
+  private long counted;
   private long version;
   private boolean answered;
   private boolean ofOneInstant;
@@ -44,18 +46,34 @@ public final class Scan extends Cursor<Entry> {
     this.request = request;
     ofOneMoment = !request.getEachPage() && request.getStalenessMaxMs() == 0;
     remaining = request.getLimit() == 0 ? Long.MAX_VALUE : request.getLimit();
+    if (request.getCountOnly()) {
+      request.clearLimit();
+    }
     version = request.getAt();
   }
 
   static Scan open(Caller caller, KeyRange range, ScanOptions options) {
-    Scan scan = new Scan(caller, options.request.toBuilder()
+    return open(caller, range, options.request.toBuilder());
+  }
+
+  /** The node takes no limit for a count, so the library stops at that. */
+  static long count(Caller caller, KeyRange range, ScanOptions options) {
+    var request = options.request.toBuilder().setCountOnly(true).clearReverse().clearKeysOnly();
+    try (Scan scan = open(caller, range, request)) {
+      scan.forEach(none -> {});
+      return scan.counted;
+    }
+  }
+
+  private static Scan open(Caller caller, KeyRange range, KvProto.ScanRequest.Builder request) {
+    Scan scan = new Scan(caller, request
         .setCollection(caller.collection())
         .setStart(range.start().raw)
         .setEnd(range.end().raw));
     if (!range.isEmpty()) {
       scan.begin(caller);
     }
-    if (options.request.getSnapshot()) {
+    if (request.getSnapshot()) {
       scan.version();
     }
     return scan;
@@ -141,7 +159,8 @@ public final class Scan extends Cursor<Entry> {
       version = response.getReadVersion();
     }
     // A node sends no response for an empty range, so even the only one may cover just a part.
-    ofOneInstant = !answered && response.getCovered().getStart().equals(request.getStart());
+    ofOneInstant = !answered && !request.getReverse()
+        && response.getCovered().getStart().equals(request.getStart());
     answered = true;
     List<Entry> entries = new ArrayList<>(response.getRowsCount());
     for (KvProto.KeyValue row : response.getRowsList()) {
@@ -151,7 +170,9 @@ public final class Scan extends Cursor<Entry> {
     }
     lastKey = entries.isEmpty() ? null : entries.get(entries.size() - 1).key().raw;
     resumeKey = entries.isEmpty() ? response.getResumeKey() : null;
-    remaining -= entries.size();
+    long count = Math.min(response.getCount(), remaining);
+    counted += count;
+    remaining -= entries.size() + count;
     if (!response.getMore() || remaining <= 0) {
       call = null;
     }

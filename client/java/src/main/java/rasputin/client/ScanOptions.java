@@ -8,7 +8,7 @@ import rasputin.client.internal.RequestProto;
 
 /** Immutable options of a scan. Each method returns a changed copy. */
 public final class ScanOptions {
-  static final int PAGE_ROWS_MAX = 1000;
+  private static final int PAGE_ROWS_MAX = 1000;
   private static final ScanOptions DEFAULTS = new ScanOptions(KvProto.ScanRequest.newBuilder());
 
   final KvProto.ScanRequest request;

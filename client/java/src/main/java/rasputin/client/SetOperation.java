@@ -37,14 +37,14 @@ public final class SetOperation extends Operation<SetResult> {
 
   /**
    * Lets a key that exists keep its expiry and its lease. {@link #expiresAfter} then applies only
-   * if this creates the key. Without that, a set of an absent key fails, except in a commit or a
-   * transaction. It excludes {@link #lease}, and a batch refuses it.
+   * if this creates the key. Without that, a set of an absent key fails. It excludes {@link
+   * #lease}.
    */
   public SetOperation keepExpiry() {
     return with(request.toBuilder().setKeepExpiry(true));
   }
 
-  /** Makes a repeat safe if this is executed by itself; see {@link Commit#idempotencyKey}. */
+  /** Makes a repeat of a single call or in a pipeline safe; see {@link Commit#idempotencyKey}. */
   public SetOperation idempotencyKey(String key) {
     return with(request.toBuilder().setIdempotencyKey(Limits.idempotencyKey(key)));
   }

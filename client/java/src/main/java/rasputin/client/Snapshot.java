@@ -8,7 +8,7 @@ import rasputin.client.internal.TxnProto;
 
 /**
  * An immutable description of a snapshot to take or to prolong. Pass the version that it yields to
- * gets and scans as {@code at}, and to subscriptions as {@code after}.
+ * gets and scans as {@code at}, and to subscriptions as {@code afterVersion}.
  */
 public final class Snapshot {
   private static final Method<TxnProto.SnapshotResponse> SNAPSHOT =

@@ -17,8 +17,29 @@ public final class SubscribeOptions {
     return new SubscribeOptions(ChangeProto.SubscribeRequest.newBuilder());
   }
 
-  /** Begins with the changes above a version, such as that of a snapshot or an earlier mark. */
-  public static SubscribeOptions after(long version) {
+  /**
+   * Goes on behind a saved {@link ChangeBatch#position}. One of another cluster, collection or
+   * history gives {@link Reason#HISTORY_GONE}.
+   */
+  public static SubscribeOptions after(String position) {
+    return new SubscribeOptions(
+        ChangeProto.SubscribeRequest.newBuilder().setPosition(Limits.position(position)));
+  }
+
+  /**
+   * Goes on at the stored position of one of the {@link Subscribers}, and takes the name over from
+   * any earlier subscription. The interval must be that of the subscriber.
+   */
+  public static SubscribeOptions named(String name) {
+    return new SubscribeOptions(
+        ChangeProto.SubscribeRequest.newBuilder().setName(Limits.subscriber(name)));
+  }
+
+  /**
+   * Begins with the changes above a version, such as that of a snapshot. A version does not name
+   * its cluster, so save positions to resume.
+   */
+  public static SubscribeOptions afterVersion(long version) {
     Limits.positive("the version", version);
     return new SubscribeOptions(ChangeProto.SubscribeRequest.newBuilder().setAfter(version));
   }
@@ -29,6 +50,11 @@ public final class SubscribeOptions {
    */
   public SubscribeOptions byKey() {
     return new SubscribeOptions(request.toBuilder().setByKey(true));
+  }
+
+  /** Gives each change what its key held before. This needs a collection of the type kv. */
+  public SubscribeOptions previous() {
+    return new SubscribeOptions(request.toBuilder().setPrevious(true));
   }
 
   /** Leaves the values out. */

@@ -1,4 +1,4 @@
-// Delivers the changes of an interval [L-11].
+// Delivers the changes of an interval [L-11] [L-44].
 
 package rasputin.client;
 
@@ -8,56 +8,110 @@ import java.util.List;
 import java.util.Optional;
 import rasputin.client.internal.ChangeProto;
 
-/** Keeps the mark of a subscription, and holds back the parts of unfinished transactions. */
-final class Subscription extends Cursor<ChangeBatch> {
+/**
+ * The batches of changes of an interval. None divides a transaction.
+ *
+ * <p>With {@link SubscribeOptions#named}, asking for a batch marks the former one as processed, and
+ * {@code hasNext} counts as asking. The cluster gets that mark about once a second and at the
+ * closing, so all other batches come again. If another subscription takes the name over, this one
+ * ends with {@link RasputinException.FailedPrecondition}.
+ */
+public final class Subscription extends Cursor<ChangeBatch> {
   private static final Method<ChangeProto.SubscribeResponse> SUBSCRIBE =
       Method.of("change.v1.ChangeService/Subscribe", ChangeProto.SubscribeResponse.parser())
           .asLasting();
 
-  private final ChangeProto.SubscribeRequest request;
+  /** This is the request of the next stream. */
+  private final ChangeProto.SubscribeRequest.Builder request;
   private final Feed<ChangeProto.SubscribeResponse> feed;
+  /** This is null unless the subscription has a name. */
+  private final Acknowledgements acknowledgements;
   private List<Change> held = new ArrayList<>();
   private long mark;
-  private String history;
   private ChangeProto.SubscribeResponse first;
 
-  /** Takes the history to which the options' version belongs, which may be empty. */
-  Subscription(Caller caller, KeyRange range, SubscribeOptions options, String history) {
+  Subscription(Caller caller, KeyRange range, SubscribeOptions options) {
     super(caller);
-    this.history = history;
     request = options.request.toBuilder()
         .setCollection(caller.collection())
         .setStart(range.start().raw)
-        .setEnd(range.end().raw)
-        .build();
+        .setEnd(range.end().raw);
     mark = request.getAfter();
+    acknowledgements =
+        request.getName().isEmpty() ? null : new Acknowledgements(caller, request.getName());
     feed = new Feed<>(this, SUBSCRIBE, this::resume);
     first = feed.open();
   }
 
+  /**
+   * Stores at once that the batch in hand is processed. Any thread may call it, also after closing.
+   *
+   * @throws RasputinException.FailedPrecondition The subscription has no name, or another one has
+   *     taken it over.
+   */
+  public void acknowledge() {
+    if (acknowledgements == null) {
+      throw unmet("only a subscription with a name can acknowledge; give it one, or save the "
+          + "position of the batch yourself");
+    }
+    acknowledgements.storeInHand();
+  }
+
   @Override
   List<ChangeBatch> fetch() {
+    if (acknowledgements == null) {
+      return read();
+    }
+    try {
+      acknowledgements.markAndStoreIfDue();
+      return read();
+    } catch (RasputinException e) {
+      if (e.code() != Code.CANCELLED) {
+        acknowledgements.abandon();
+      }
+      throw e;
+    }
+  }
+
+  @Override
+  boolean marksByFetching() {
+    return acknowledgements != null;
+  }
+
+  @Override
+  void handOut(ChangeBatch batch) {
+    if (acknowledgements != null) {
+      acknowledgements.handOut(batch.position());
+    }
+  }
+
+  @Override
+  void cleanUp() {
+    if (acknowledgements != null) {
+      acknowledgements.finish();
+    }
+  }
+
+  /** Takes one response, and holds back the parts of unfinished versions. */
+  private List<ChangeBatch> read() {
     var response = first != null ? first : feed.next(this::makesProgress);
     first = null;
-    if (!response.getHistory().isEmpty()) {
-      history = response.getHistory();
-    }
     response.getChangesList().forEach(change -> held.add(convert(change)));
     if (!makesProgress(response)) {
       return List.of();
     }
+    if (response.getPosition().isEmpty()) {
+      throw unmet(Failure.UPGRADE_ADVICE + ": the node gives no position");
+    }
     mark = Math.max(mark, response.getCompleteTo());
+    request.clearAfter().setPosition(response.getPosition());
     List<Change> ready = new ArrayList<>();
     List<Change> rest = new ArrayList<>();
     for (Change change : held) {
       (response.getPartial() && change.version() > mark ? rest : ready).add(change);
     }
     held = rest;
-    return List.of(new ChangeBatch(ready, mark));
-  }
-
-  String history() {
-    return history;
+    return List.of(new ChangeBatch(ready, mark, response.getPosition()));
   }
 
   private boolean makesProgress(ChangeProto.SubscribeResponse response) {
@@ -66,7 +120,7 @@ final class Subscription extends Cursor<ChangeBatch> {
 
   private MessageLite resume() {
     held.clear();
-    return request.toBuilder().setAfter(mark).setHistory(history).build();
+    return request.build();
   }
 
   private Change convert(ChangeProto.Change change) {
@@ -74,6 +128,20 @@ final class Subscription extends Cursor<ChangeBatch> {
     return new Change(new Bytes(change.getKey()), change.getVersion(), change.getDeleted(),
         hasValue ? Optional.of(new Bytes(change.getValue())) : Optional.empty(),
         Entry.ifSet(change.getExpires()), Entry.ifSet(change.getLeaseId()),
-        new Bytes(change.getPosition()));
+        new Bytes(change.getPosition()), change.getExpired(), Entry.ifSet(change.getTransaction()),
+        previousOf(change));
+  }
+
+  private Optional<Entry> previousOf(ChangeProto.Change change) {
+    if (!change.hasPrevious()) {
+      return Optional.empty();
+    }
+    ChangeProto.Previous old = change.getPrevious();
+    return Optional.of(new Entry(change.getKey(), request.getKeysOnly() ? null : old.getValue(),
+        old.getVersion(), old.getExpires(), old.getLeaseId()));
+  }
+
+  private static RasputinException unmet(String message) {
+    return Failure.of(Code.FAILED_PRECONDITION, Reason.FAILED_PRECONDITION, message).toException();
   }
 }

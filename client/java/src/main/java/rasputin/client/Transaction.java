@@ -3,6 +3,8 @@
 package rasputin.client;
 
 import java.util.ArrayList;
+import java.util.Arrays;
+import java.util.Collections;
 import java.util.List;
 import java.util.NavigableMap;
 import java.util.Optional;
@@ -11,7 +13,7 @@ import java.util.TreeMap;
 /**
  * One run of a transaction. All its reads show one state of the store, together with its own
  * writes, which stay in the client until the function returns. Calls from several threads run one
- * after another. It ends with its function.
+ * after another, and gets that wait share a round trip. It ends with its function.
  *
  * <p>If an earlier read is out of date, a read throws {@link RasputinException.Conflict}, and so do
  * all later calls. Let that exception pass, and the function runs again.
@@ -58,26 +60,44 @@ public final class Transaction {
 
   /** Returns the value of a key, and protects it against changes by others. */
   public Optional<Bytes> get(Bytes key) {
-    return run.read(() -> run.snapshot == null ? present(key) : run.snapshot.get(caller, key));
-  }
-
-  private Optional<Bytes> present(Bytes key) {
-    String collection = caller.collection();
-    Operation<?> written = run.writes(collection).get(key);
-    if (written instanceof AddOperation add) {
-      return Optional.of(add.addedTo(stored(key)));
-    }
-    return written == null ? stored(key) : valueOf(written);
-  }
-
-  private Optional<Bytes> stored(Bytes key) {
-    return run.values(caller.collection())
-        .computeIfAbsent(key, unread -> run.reads.get(caller, key).map(Entry::value));
+    Limits.key(key.raw);
+    return run.snapshot == null
+        ? present(List.of(key), true).get(0)
+        : run.read(() -> run.snapshot.get(caller, key));
   }
 
   /** Returns the value of a key, and protects it against changes by others. */
   public Optional<Bytes> get(String key) {
     return get(Bytes.of(key));
+  }
+
+  /** Does the same for many keys in one round trip, and returns their values in the same order. */
+  public List<Optional<Bytes>> getMany(List<Bytes> keys) {
+    keys.forEach(key -> Limits.key(key.raw));
+    return run.snapshot == null
+        ? present(keys, false)
+        : run.read(() -> run.snapshot.getMany(caller, List.copyOf(keys)));
+  }
+
+  /** Does the same for many keys in one round trip, and returns their values in the same order. */
+  public List<Optional<Bytes>> getMany(String... keys) {
+    return getMany(Arrays.stream(keys).map(Bytes::of).toList());
+  }
+
+  private List<Optional<Bytes>> present(List<Bytes> keys, boolean single) {
+    var places = keys.stream().map(key -> new RunValues.Place(caller.collection(), key)).toList();
+    return run.values.announcing(places, () -> run.read(() -> {
+      run.values.load(caller, places, single);
+      return places.stream().map(this::afterWrites).toList();
+    }));
+  }
+
+  private Optional<Bytes> afterWrites(RunValues.Place place) {
+    Operation<?> written = run.writes(place.collection()).get(place.key());
+    if (written instanceof AddOperation add) {
+      return Optional.of(add.addedTo(run.values.of(place)));
+    }
+    return written == null ? run.values.of(place) : valueOf(written);
   }
 
   /** Returns the keys and values of an interval, and protects it against all changes by others. */
@@ -87,13 +107,29 @@ public final class Transaction {
 
   /** Returns at most this many keys with their values, and protects the interval up to the last. */
   public NavigableMap<Bytes, Bytes> scan(KeyRange range, int limit) {
-    Limits.positive("the limit", limit);
-    return run.read(() -> run.snapshot == null
-        ? present(range, limit)
-        : run.snapshot.scan(caller, range, limit));
+    return scan(range, limit, ScanOptions.defaults());
   }
 
-  private NavigableMap<Bytes, Bytes> present(KeyRange range, int limit) {
+  /** Does the same as {@link #scan(KeyRange)}, and returns a map in descending order. */
+  public NavigableMap<Bytes, Bytes> scanReverse(KeyRange range) {
+    return scanReverse(range, Integer.MAX_VALUE);
+  }
+
+  /** Returns at most this many keys from the top, and protects the interval down to the last. */
+  public NavigableMap<Bytes, Bytes> scanReverse(KeyRange range, int limit) {
+    return scan(range, limit, ScanOptions.defaults().reverse()).descendingMap();
+  }
+
+  /** The options give only the direction, and the result ascends. */
+  private NavigableMap<Bytes, Bytes> scan(KeyRange range, int limit, ScanOptions direction) {
+    Limits.positive("the limit", limit);
+    return run.read(() -> run.snapshot == null
+        ? present(range, limit, direction)
+        : run.snapshot.scan(caller, range, direction.limit(limit)));
+  }
+
+  private NavigableMap<Bytes, Bytes> present(KeyRange range, int limit, ScanOptions direction) {
+    boolean reverse = direction.request.getReverse();
     NavigableMap<Bytes, Operation<?>> writes = run.writes(caller.collection());
     NavigableMap<Bytes, Bytes> rows = new TreeMap<>();
     if (range.isEmpty()) {
@@ -104,22 +140,21 @@ public final class Transaction {
         : writes.subMap(range.start(), range.end());
     own.forEach((key, write) -> valueOf(write).ifPresent(value -> rows.put(key, value)));
     long deletions = own.size() - rows.size();
-    Scan scan =
-        Scan.open(caller, range, ScanOptions.defaults().limit(limit + deletions).eachPage());
+    Scan scan = Scan.open(caller, range, direction.limit(limit + deletions).eachPage());
     List<Entry> seen = drain(scan);
+    if (reverse) {
+      Collections.reverse(seen);
+    }
     seen.stream()
         .filter(entry -> !own.containsKey(entry.key()))
         .forEach(entry -> rows.put(entry.key(), entry.value()));
-    Bytes end = range.end();
-    if (rows.size() >= limit) {
-      // What lies behind the last row has no effect on the result, and may change.
-      while (rows.size() > limit) {
-        rows.pollLastEntry();
-      }
-      seen.removeIf(entry -> entry.key().compareTo(rows.lastKey()) > 0);
-      end = new Bytes(KeyRange.after(rows.lastKey().raw));
+    NavigableMap<Bytes, Bytes> inOrder = reverse ? rows.descendingMap() : rows;
+    while (rows.size() > limit) {
+      inOrder.pollLastEntry();
     }
-    run.reads.addScan(caller, parts(range.start(), end, seen), scan.isOfOneInstant());
+    KeyRange part = rows.size() < limit ? range : upTo(range, inOrder.lastKey(), reverse);
+    seen.removeIf(entry -> !part.contains(entry.key()));
+    run.reads.addScan(caller, parts(part.start(), part.end(), seen), scan.isOfOneInstant());
     for (Entry entry : seen) {
       if (own.get(entry.key()) instanceof AddOperation add) {
         rows.put(entry.key(), add.addedTo(Optional.of(entry.value())));
@@ -216,6 +251,13 @@ public final class Transaction {
       }
     }
     return seen;
+  }
+
+  /** Leaves out what lies behind the last row, which has no effect on the result. */
+  private static KeyRange upTo(KeyRange range, Bytes last, boolean reverse) {
+    return reverse
+        ? new KeyRange(last, range.end())
+        : new KeyRange(range.start(), new Bytes(KeyRange.after(last.raw)));
   }
 
   /** Divides an interval into parts that a commit can compare. */

@@ -3,12 +3,10 @@
 package rasputin.client;
 
 import java.util.ArrayList;
-import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.NavigableMap;
 import java.util.Objects;
-import java.util.Optional;
 import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionStage;
@@ -29,6 +27,7 @@ final class TransactionRun {
   private static final AtomicLong LAST_OUTAGE_BEGAN = new AtomicLong(Long.MIN_VALUE);
 
   final Reads reads;
+  final RunValues values;
   /** This is null unless the transaction is read-only. */
   final HeldSnapshot snapshot;
   final List<Condition> required = new ArrayList<>();
@@ -39,7 +38,6 @@ final class TransactionRun {
   private final Caller caller;
   private final String idempotencyKey;
   private final Map<String, NavigableMap<Bytes, Operation<?>>> writes = new TreeMap<>();
-  private final Map<String, Map<Bytes, Optional<Bytes>>> values = new HashMap<>();
   private final Turn turn;
   private boolean ended;
 
@@ -48,6 +46,7 @@ final class TransactionRun {
     this.caller = caller;
     idempotencyKey = options.idempotencyKey;
     reads = new Reads(turn);
+    values = new RunValues(reads, this::isReplaced);
     snapshot =
         options.readCollections == null ? null : new HeldSnapshot(caller, options.readCollections);
   }
@@ -161,8 +160,9 @@ final class TransactionRun {
     return writes.computeIfAbsent(collection, name -> new TreeMap<>());
   }
 
-  Map<Bytes, Optional<Bytes>> values(String collection) {
-    return values.computeIfAbsent(collection, name -> new HashMap<>());
+  private boolean isReplaced(RunValues.Place place) {
+    Operation<?> written = writes(place.collection()).get(place.key());
+    return written != null && !(written instanceof AddOperation);
   }
 
   private <T, E extends Exception> T play(Transaction.Body<T, E> body) throws E {

@@ -57,7 +57,8 @@ final class VersionedGet extends Operation<GetResult> {
 
   @Override
   KvProto.BatchOperation inBatch() {
-    throw Limits.invalid("a get in a batch or a commit has no read version");
+    throw Limits.invalid(
+        "a get in a batch or a commit has no read version; use a single call or a pipeline");
   }
 
   @Override

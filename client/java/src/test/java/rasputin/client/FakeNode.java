@@ -29,6 +29,7 @@ import java.util.function.BiConsumer;
 import java.util.function.Function;
 import java.util.logging.Level;
 import java.util.logging.Logger;
+import rasputin.client.internal.ChangeProto;
 import rasputin.client.internal.StatusProto;
 
 /** Calls without a handler get no answer. */
@@ -88,6 +89,12 @@ final class FakeNode implements AutoCloseable {
       call.sendMessage(answer.apply(request));
       call.close(Status.OK, new Metadata());
     });
+  }
+
+  /** Begins a response of a subscription. */
+  static ChangeProto.SubscribeResponse.Builder mark(long version) {
+    return ChangeProto.SubscribeResponse.newBuilder()
+        .setCompleteTo(version).setPosition("p" + version);
   }
 
   /** Ends a call as a node does, with a reason in its trailers. */

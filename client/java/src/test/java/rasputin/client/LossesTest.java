@@ -310,7 +310,7 @@ class LossesTest {
       if (gone.get()) {
         FakeNode.refuse(call, Code.NOT_FOUND, Reason.NOT_FOUND);
       } else {
-        call.sendMessage(ChangeProto.SubscribeResponse.newBuilder().setCompleteTo(2).build());
+        call.sendMessage(FakeNode.mark(2).build());
       }
     });
     KeyCache cache = client.cache("");

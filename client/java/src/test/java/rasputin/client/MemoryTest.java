@@ -90,7 +90,7 @@ class MemoryTest {
   @Test
   void aSubscriptionThatNobodyReadsHoldsItsNodeBack() throws InterruptedException {
     var change = ChangeProto.Change.newBuilder().setValue(PIECE);
-    var response = ChangeProto.SubscribeResponse.newBuilder().addChanges(change).build();
+    var response = FakeNode.mark(1).addChanges(change).build();
     CompletableFuture<Integer> sent = new CompletableFuture<>();
     node.stream("ChangeService/Subscribe", ChangeProto.SubscribeRequest.parser(), (ask, call) -> {
       int count = 0;

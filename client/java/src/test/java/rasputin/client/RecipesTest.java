@@ -26,8 +26,8 @@ class RecipesTest {
   @Test
   void aCacheFreesWhatHasExpiredButNotWhatWasRenewed() {
     CacheState state = new CacheState();
-    state.apply(new ChangeBatch(List.of(set("a", 5), set("b", 5), set("c", 9)), 1));
-    state.apply(new ChangeBatch(List.of(set("b", 0)), 8));
+    state.apply(new ChangeBatch(List.of(set("a", 5), set("b", 5), set("c", 9)), 1, "p1"));
+    state.apply(new ChangeBatch(List.of(set("b", 0)), 8, "p8"));
     assertEquals(Set.of(Bytes.of("b"), Bytes.of("c")), state.entries.keySet());
     assertEquals(2 * 129, state.bytes);
   }
@@ -184,6 +184,6 @@ class RecipesTest {
 
   private static Change set(String key, long expires) {
     return new Change(Bytes.of(key), 1, false, Optional.of(Bytes.EMPTY), Entry.ifSet(expires),
-        OptionalLong.empty(), Bytes.EMPTY);
+        OptionalLong.empty(), Bytes.EMPTY, false, Entry.ifSet(0), Optional.empty());
   }
 }

@@ -117,7 +117,7 @@ class ThreadingTest {
   @Test
   void closingEndsCallsCursorsPipelinesLeasesAndThreads() throws InterruptedException {
     node.stream("ChangeService/Subscribe", ChangeProto.SubscribeRequest.parser(), (request, call) ->
-        call.sendMessage(ChangeProto.SubscribeResponse.newBuilder().setCompleteTo(1).build()));
+        call.sendMessage(FakeNode.mark(1).build()));
     node.unary("LeaseService/Grant", LeaseProto.GrantRequest.parser(),
         request -> LeaseProto.GrantResponse.newBuilder().setLeaseId(1).build());
     Lease lease = client.leases().grant(Duration.ofHours(1));

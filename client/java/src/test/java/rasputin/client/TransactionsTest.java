@@ -3,7 +3,6 @@
 package rasputin.client;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
-import static org.junit.jupiter.api.Assertions.assertInstanceOf;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 
 import io.grpc.Metadata;
@@ -12,8 +11,8 @@ import java.io.IOException;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.List;
+import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.CompletionException;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.stream.Stream;
@@ -90,14 +89,35 @@ class TransactionsTest {
         () -> set.idempotencyKey(""),
         () -> client.execute(set.keepExpiry().lease(1)),
         () -> client.batch(List.of(named)),
-        () -> client.batch(List.of(cas.keepExpiry())),
+        () -> client.batch(List.of(cas.lease(1))),
+        () -> client.batch(List.of(set.lease(1))),
         () -> client.commit(Commit.when().then(Operation.delete("k").idempotencyKey("order"))),
         () -> client.useTransaction(t -> t.add(Operation.add("k", 1).idempotencyKey("order"))),
         () -> TransactionOptions.defaults().idempotencyKey("order").readOnly())
         .forEach(call -> assertThrows(RasputinException.InvalidArgument.class, call));
-    try (Pipeline pipeline = client.pipeline()) {
-      assertInstanceOf(RasputinException.InvalidArgument.class,
-          assertThrows(CompletionException.class, pipeline.execute(named)::join).getCause());
-    }
+  }
+
+  @Test
+  void aRefusedGetDoesNotFailTheOneThatSharesItsCall() {
+    List<Integer> sizes = new CopyOnWriteArrayList<>();
+    node.stream("TxnService/Commit", TxnProto.CommitRequest.parser(), (request, call) -> {
+      sizes.add(request.getOperationsCount());
+      if (request.getOperationsList().stream().anyMatch(one -> !one.getCollection().isEmpty())) {
+        FakeNode.refuse(call, Code.PERMISSION_DENIED, Reason.PERMISSION_DENIED);
+        return;
+      }
+      var response = TxnProto.CommitResponse.newBuilder().setSuccess(true);
+      response.addResultsBuilder().getGetBuilder().setFound(true).setVersion(1);
+      call.sendMessage(response.build());
+      call.close(Status.OK, new Metadata());
+    });
+    RunValues values = new RunValues(new Reads(new Turn(System.nanoTime())), place -> false);
+    var own = new RunValues.Place("", Bytes.of("k"));
+    var found = values.announcing(List.of(new RunValues.Place("secret", Bytes.of("k"))), () -> {
+      values.load(client.caller, List.of(own), false);
+      return values.of(own);
+    });
+    assertEquals(Optional.of(Bytes.EMPTY), found);
+    assertEquals(List.of(2, 1), sizes);
   }
 }
