@@ -125,6 +125,14 @@ class Script {
   static void Send(const std::string& text, grpc::ServerWriter<Message>* out) {
     out->Write(Parse<Message>(text));
   }
+  // A response gets a position unless its text names one.
+  static void Send(const std::string& text, grpc::ServerWriter<SubscribeResponse>* out) {
+    auto response = Parse<SubscribeResponse>(text);
+    if (text.find("position") == std::string::npos) {
+      response.set_position(absl::StrCat("p", response.complete_to()));
+    }
+    out->Write(response);
+  }
 
   std::mutex mutex_;
   std::map<std::string, std::deque<Reply>> replies_;
@@ -367,7 +375,7 @@ TEST_F(Scripted, ABrokenScanGoesOnAtItsMomentWithTheRestOfItsLimit) {
 
 TEST_F(Scripted, OnlyAScanOfEachPageAcceptsTwoMoments) {
   const Reply both{
-      {"rows {key: 'a'} more: true read_version: 8", "rows {key: 'b'} read_version: 9"}};
+      {"count: 1 more: true resume_key: 'b' read_version: 8", "count: 1 read_version: 9"}};
   node_.On("Scan", {both});
   EXPECT_THAT(client_.Count({}).status().ToString(), HasSubstr("upgrade the cluster"));
   EXPECT_EQ(client_.Count(Parse<kv::v1::ScanRequest>("each_page: true")).value_or(0), 2u);
@@ -410,7 +418,25 @@ TEST_F(Scripted, ASubscriptionResumesAfterItsMarkAndDeliversWholeVersions) {
                          {{"complete_to: 4", Change("a", 6) + half}, Broken()},
                          {{"complete_to: 6", half, Change("c", 7) + "complete_to: 7"}, Silence()}});
   EXPECT_THAT(Follow(&client_, 7), ElementsAre("5", "5", "a6", "6", "bc7"));
-  EXPECT_THAT(node_.Requests("Subscribe"), ElementsAre("", "after: 5", "after: 6"));
+  EXPECT_THAT(node_.Requests("Subscribe"), ElementsAre("", "position: \"p5\"", "position: \"p6\""));
+}
+
+TEST_F(Scripted, AToolFollowsChangesFromNewNodesToOlderOnesAndBack) {
+  const Reply unknown_field = Fail(Refusal(grpc::INVALID_ARGUMENT, "INVALID_ARGUMENT"));
+  node_.On("Subscribe", {{{"complete_to: 5 history: 'h'"}, Broken()},
+                         unknown_field,
+                         {{Change("a", 6) + "complete_to: 6 position: ''"}, Broken()},
+                         Say("complete_to: 7")});
+  options_.subscribes_at_older_nodes = true;
+  Client tool(options_);
+  EXPECT_THAT(Follow(&tool, 7), ElementsAre("5", "a6", "7"));
+  EXPECT_THAT(
+      node_.Requests("Subscribe"),
+      ElementsAre("", "position: \"p5\"", "after: 5 history: \"h\"", "after: 6 history: \"h\""));
+  // A saved position has no older form, and "from now on" would leave a gap.
+  node_.On("Subscribe", {unknown_field, Say("complete_to: 9")});
+  const auto saved = Parse<change::v1::SubscribeRequest>("position: 'p7'");
+  EXPECT_TRUE(absl::IsInvalidArgument(tool.OpenSubscription(saved)->Begin()));
 }
 
 TEST_F(Scripted, ChangesAboveTheMarkDoNotComeAgain) {

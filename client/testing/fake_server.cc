@@ -211,6 +211,11 @@ class FakeKv : public kv::v1::KvService::Service {
           return;
         }
         pages.emplace_back().set_more(true);
+        if (request->count_only()) {
+          pages.back().set_count(1);
+          pages.back().set_resume_key(row->first + '\0');
+          continue;
+        }
         kv::v1::KeyValue* pair = pages.back().add_rows();
         pair->set_key(row->first);
         pair->set_version(row->second.version);
@@ -223,6 +228,21 @@ class FakeKv : public kv::v1::KvService::Service {
       if (!writer->Write(page)) break;
     }
     return broken ? grpc::Status(grpc::StatusCode::UNAVAILABLE, "broken") : status;
+  }
+
+  // Each call after the first removes one key.
+  grpc::Status DeleteInterval(grpc::ServerContext* context,
+                              const kv::v1::DeleteIntervalRequest* request,
+                              kv::v1::DeleteIntervalResponse* response) override {
+    return state_->Call(context, "DeleteInterval", [&] {
+      const auto row = state_->rows.lower_bound(request->start());
+      if (row == state_->rows.end() || (!request->end().empty() && row->first >= request->end()))
+        return;
+      response->set_continuation("more");
+      if (request->continuation().empty()) return;
+      state_->rows.erase(row);
+      response->set_deleted(1);
+    });
   }
 
   grpc::Status Batch(grpc::ServerContext* context, const kv::v1::BatchRequest* request,

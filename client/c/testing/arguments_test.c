@@ -212,10 +212,6 @@ static void idempotency_keys_and_kept_expiries_are_never_dropped(void) {
   rasputin_write_options named = {.idempotency_key = "order-7"};
   CHECK_REFUSED(rasputin_transact(client, write_with, &named, NULL, NULL));
   CHECK_REFUSED(rasputin_delete_interval(client, rasputin_prefix(key), &named, NULL));
-  rasputin_pipeline* pipeline;
-  CHECK(rasputin_pipeline_new(client, NULL, &pipeline) == NULL);
-  CHECK_REFUSED(rasputin_pipeline_set(pipeline, key, key, &named, never_called, NULL));
-  rasputin_pipeline_free(pipeline);
   rasputin_transact_options reading = {.idempotency_key = "order-7", .read_only = true};
   CHECK_REFUSED(rasputin_transact_with(client, write_with, NULL, &reading, NULL));
   named.idempotency_key = "";
@@ -223,8 +219,32 @@ static void idempotency_keys_and_kept_expiries_are_never_dropped(void) {
   named.idempotency_key = "\xff";
   CHECK_REFUSED(rasputin_add(client, key, 1, &named, NULL));
   CHECK_REFUSED(rasputin_delete(client, key, &(rasputin_write_options){.keep_expiry = 1}, NULL));
-  const rasputin_operation set = {.kind = RASPUTIN_SET, .key = key, .keep_expiry = 1};
-  CHECK_REFUSED(rasputin_batch(client, &set, 1, NULL, &(rasputin_batch_result*){NULL}));
+  const rasputin_operation get = {.kind = RASPUTIN_GET, .key = key, .keep_expiry = 1};
+  CHECK_REFUSED(rasputin_batch(client, &get, 1, NULL, &(rasputin_batch_result*){NULL}));
+}
+
+static rasputin_error* get_many_without_room(void* unused, rasputin_transaction* transaction) {
+  (void)unused;
+  return rasputin_transaction_get_many(transaction, NULL, &key, 1, NULL);
+}
+
+static void an_empty_position_or_name_does_not_count_as_none(void) {
+  const rasputin_interval keys = rasputin_prefix(key);
+  const rasputin_subscription_options starts[] = {{.after_position = ""}, {.name = ""}};
+  rasputin_subscription* subscription;
+  for (size_t i = 0; i < 2; ++i) {
+    CHECK_REFUSED(rasputin_subscription_open(client, keys, &starts[i], &subscription));
+  }
+  const rasputin_subscriber_options empty = {.after_position = ""};
+  CHECK_REFUSED(rasputin_subscriber_create(client, "name", keys, &empty, NULL));
+  CHECK_REFUSED(rasputin_subscriber_create(client, NULL, keys, NULL, NULL));
+  CHECK_REFUSED(rasputin_subscriber_remove(client, NULL, "", NULL, NULL));
+  CHECK_REFUSED(rasputin_subscription_acknowledge(NULL));
+  CHECK(rasputin_log_reader_position(NULL) == NULL);
+}
+
+static void many_gets_need_room_for_their_values(void) {
+  CHECK_REFUSED(rasputin_transact(client, get_many_without_room, NULL, NULL, NULL));
 }
 
 static rasputin_error* overflow(void* unused, char* buffer, size_t capacity, size_t* size) {
@@ -261,6 +281,8 @@ int main(void) {
   a_pipeline_refuses_without_calling_back();
   a_transaction_fails_with_its_own_error_or_its_bad_write();
   idempotency_keys_and_kept_expiries_are_never_dropped();
+  an_empty_position_or_name_does_not_count_as_none();
+  many_gets_need_room_for_their_values();
   a_source_cannot_claim_more_than_its_room();
   codes_and_reasons_have_names();
   rasputin_client_free(client);

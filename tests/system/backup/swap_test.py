@@ -218,7 +218,8 @@ class SwapTest(harness.Test):
         self.assertEqual(cluster.get(b"side", collection="copy").value, b"old")
         options = cluster.run("collection", "describe", "default")["options"]
         self.assertEqual(options["quota_bytes"], 1 << 30)
-        cluster.fails(4, "swap", "subscribe", f"--after={mark.complete_to}")
+        for start in (f"--after={mark.position}", f"--after-version={mark.complete_to}"):
+            cluster.fails(4, "swap", "subscribe", start)
 
         for _ in range(2):
             cluster.run(*shlex.split(undo)[1:], "--yes")

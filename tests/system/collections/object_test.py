@@ -242,7 +242,7 @@ class ObjectTest(ObjectCase):
             self.assertTrue(self.cli("get", "o", "--of-version", version) == DATA[:size], size)
         self.assertEqual(self.call("Get", version=versions[MIB] + 1).code, "ABORTED")
         shown = self.cluster.rasputin("subscribe", "--collection", self.collection, "--limit=1",
-                                      "--after", versions[0])
+                                      "--after-version", versions[0])
         self.assertIn(b"%d\to\t00\t1048576 bytes\n" % versions[MIB], shown)
 
     def test_lists_go_through_pages_and_ranges(self):

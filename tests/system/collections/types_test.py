@@ -141,7 +141,7 @@ class TypesTest(cluster.ClusterCase):
 
     def changes(self, collection, after):
         lines = self.cluster.rasputin("subscribe", "b", "d", "--collection", collection,
-                                      "--after", after, "--limit", 2,
+                                      "--after-version", after, "--limit", 2,
                                       "--output", "json").splitlines()
         return [(one["key"], int(one["version"]), "position" in one)
                 for one in map(json.loads, lines) if one["event"] == "set"]

@@ -151,19 +151,20 @@ class TransactionsTest(unittest.TestCase):
         version = self.json("txn", data=b'del s/a\nset s/b "x\\ny" --ttl 1h\nset t 1')["version"]
         self.assertEqual(self.cli(f"kv scan --prefix s/ --at {at}").stdout, scan.stdout)
         self.assertEqual(self.json(f"kv export --prefix s/ --at {at}")["key"], "s/a")
-        output = self.cli(f"subscribe --prefix s/ --after {at} --limit 1 --output json").stdout
-        events = [json.loads(line) for line in output.splitlines()]
-        self.assertEqual(events[0], {"event": "mark", "version": at})
+        output = self.cli(f"subscribe --prefix s/ --after-version {at} --limit 1 --output json")
+        events = [json.loads(line) for line in output.stdout.splitlines()]
+        self.assertEqual((events[0]["event"], events[0]["version"]), ("mark", at))
+        both = {"version": version, "transaction": events[-2]["transaction"]}
         self.assertEqual(events[-3:-1], [
-            {"event": "del", "version": version, "key": "s/a"},
-            {"event": "set", "version": version, "key": "s/b", "value": "x\ny",
+            {"event": "del", "key": "s/a", **both},
+            {"event": "set", "key": "s/b", "value": "x\ny", **both,
              "expires": self.json("kv scan --prefix s/")[0]["expires"]}])
         for command in ("subscribe --after -1h", "kv get s/a --at -1h"):
             self.assertIn(b"history", self.cli(command, 4).stderr)
 
     def test_a_subscription_ends_quietly_with_its_reader_even_if_nothing_changes(self):
         subscriber = self.start("subscribe --prefix idle/")
-        self.assertRegex(subscriber.stdout.readline(), rb"^mark\t\d+\n")
+        self.assertRegex(subscriber.stdout.readline(), rb"^mark\t\d+\t[\w-]+\n")
         subscriber.stdout.close()
         self.assertEqual((subscriber.wait(), subscriber.stderr.read()), (-signal.SIGPIPE, b""))
 
