@@ -13,10 +13,10 @@ import (
 
 // Batch runs up to [MaxBatchOps] operations in one collection, in any order and not atomically. It
 // returns one result for each, in the order of ops, so check each [OpResult.Err]. The error of
-// Batch itself means that no operation has a result. It takes [InCollection], [WithReadIndex] and
-// [WithQuorum].
+// Batch itself means that no operation has a result. It takes [InCollection], [WithReadIndex],
+// [WithQuorum], and [At] if it has only gets.
 func (c *Client) Batch(ctx context.Context, ops []Op, options ...Option) ([]OpResult, error) {
-	s, err := c.settings(options, "Batch", collectionOption|readIndexOption|quorumOption)
+	s, err := c.settings(options, "Batch", collectionOption|readIndexOption|quorumOption|atOption)
 	if err != nil {
 		return nil, err
 	}
@@ -45,7 +45,7 @@ func (s *settings) batchRequest(ops []Op) (*kvv1.BatchRequest, error) {
 	if len(ops) > MaxBatchOps {
 		return nil, invalid("the batch has %d operations; the limit is %d", len(ops), MaxBatchOps)
 	}
-	request := &kvv1.BatchRequest{Collection: s.collection, Consistency: s.consistency,
+	request := &kvv1.BatchRequest{Collection: s.collection, Consistency: s.consistency, At: s.at,
 		Durability: s.durability, Operations: make([]*kvv1.BatchOperation, len(ops))}
 	for i, op := range ops {
 		var err error

@@ -51,7 +51,7 @@ func (s *cacheState) apply(batch ChangeBatch) {
 		}
 	}
 	s.version = batch.CompleteTo
-	// No change reports an expiry.
+	// The change that reports an expiry may come later, and the row would count until then.
 	for len(s.expiries) > 0 && s.expiries[0].Expires <= s.version {
 		s.erase(s.expiries[0].Key)
 	}

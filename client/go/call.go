@@ -234,6 +234,26 @@ func (c *Client) call(ctx context.Context, p plan, method string,
 	})
 }
 
+// callOnce makes only the first attempt of such a call.
+func (c *Client) callOnce(ctx context.Context, p plan, method string,
+	request, response proto.Message) *failure {
+	encoded, err := encode(request)
+	if err != nil {
+		return &failure{err: err.(*Error)}
+	}
+	now := time.Now()
+	a := beginAttempts(ctx, now, p.timeout)
+	p.watched = true
+	f := c.attemptOnce(ctx, p, &a, c.credentials.get(now),
+		func(ctx context.Context, l link) *failure { return l.invoke(ctx, method, encoded, response) })
+	if f == nil {
+		c.noteAnswer()
+	} else if c.interruption(ctx) == nil {
+		c.noteFailure(f, &a.failingSince)
+	}
+	return f
+}
+
 // write makes such a call under a new request id, which it stores in the field id of the request.
 func (c *Client) write(ctx context.Context, p plan, method string, id **typev1.RequestId,
 	request, response proto.Message) error {

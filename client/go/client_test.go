@@ -195,6 +195,11 @@ func TestWrongOptionsAreRefused(t *testing.T) {
 		errorOf(c.Objects("o").PutBytes(background, "n", nil, WithCondition(IfValue(nil)))),
 		lastError(c.Scan(background, Interval{}, WithSnapshot(nil), At(1))),
 		lastError(c.Log("l").Read(background, "s", -1)),
+		lastError(c.Log("l").ReadAll(background, "s", AfterPosition())),
+		lastError(c.Subscribe(background, Interval{}, After(1))),
+		lastError(c.Subscribe(background, Interval{}, AfterVersion(0))),
+		lastError(c.Subscribe(background, Interval{}, AfterPosition("a", "b"))),
+		lastError(c.Subscribe(background, Interval{}, AsSubscriber(""))),
 	} {
 		checkIs(t, err, ErrInvalidArgument)
 	}

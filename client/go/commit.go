@@ -194,7 +194,7 @@ func (c Comparison) encode(collection string) (*txnv1.Comparison, error) {
 }
 
 // Snapshot chooses one version for the intervals, and keeps it readable for a while. Pass it to
-// [At] and [After]. It takes [InCollection] and [WithHold].
+// [At] and [AfterVersion]. It takes [InCollection] and [WithHold].
 func (c *Client) Snapshot(ctx context.Context, intervals []Interval, options ...Option) (
 	Version, error) {
 	s, err := c.settings(options, "Snapshot", collectionOption|holdOption)

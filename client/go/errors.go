@@ -54,10 +54,11 @@ var (
 	ErrUnavailable = errors.New("rasputin: unavailable")
 	// ErrInvalidArgument means that the request breaks a rule or a limit.
 	ErrInvalidArgument = errors.New("rasputin: invalid argument")
-	// ErrNotFound means that a collection does not exist, or that a client lease has ended.
+	// ErrNotFound means that a collection or a named subscriber does not exist, or that a client
+	// lease has ended.
 	ErrNotFound = errors.New("rasputin: not found")
-	// ErrAlreadyExists means that a collection of another type has the name, or that an
-	// idempotency key was used before.
+	// ErrAlreadyExists means that a collection of another type or a subscriber has the name, or
+	// that an idempotency key was used before.
 	ErrAlreadyExists = errors.New("rasputin: already exists")
 	// ErrFailedPrecondition means that the state of the cluster or a required condition is in the
 	// way.
@@ -68,7 +69,8 @@ var (
 	ErrOverloaded = errors.New("rasputin: overloaded")
 	// ErrQuotaExceeded means that the collection holds more than its quota.
 	ErrQuotaExceeded = errors.New("rasputin: quota exceeded")
-	// ErrHistoryGone means that the history does not reach back to the version.
+	// ErrHistoryGone means that the history does not reach back to the version, or that a position
+	// belongs to another cluster, collection or history.
 	ErrHistoryGone = errors.New("rasputin: history gone")
 	// ErrOffsetOutOfRange means that an offset is trimmed, or lies beyond the end of its partition.
 	ErrOffsetOutOfRange = errors.New("rasputin: offset out of range")

@@ -74,7 +74,24 @@ func ExampleClient_Subscribe() {
 		}
 		fmt.Println("has", entry.Key)
 	}
-	for batch, err := range client.Subscribe(ctx, users, rasputin.After(version)) {
+	for batch, err := range client.Subscribe(ctx, users, rasputin.AfterVersion(version)) {
+		if err != nil {
+			log.Fatal(err)
+		}
+		for _, change := range batch.Changes {
+			fmt.Println("changed", change.Key)
+		}
+	}
+}
+
+// The cluster stores the position of a named subscriber, so each run goes on where the last ended.
+func ExampleAsSubscriber() {
+	orders := rasputin.Prefix("order/")
+	_, err := client.CreateSubscriber(ctx, "mailer", orders)
+	if err != nil && !errors.Is(err, rasputin.ErrAlreadyExists) {
+		log.Fatal(err)
+	}
+	for batch, err := range client.Subscribe(ctx, orders, rasputin.AsSubscriber("mailer")) {
 		if err != nil {
 			log.Fatal(err)
 		}

@@ -4,20 +4,25 @@ package rasputin
 
 import (
 	"context"
+	"unicode/utf8"
 
 	"google.golang.org/grpc/codes"
 
 	txnv1 "rasputin.example/rasputin.git/client/go/gen/rasputin/txn/v1"
 )
 
+const idempotencyKeyBytesMax = 256
+
 // WithIdempotencyKey names a write with at most 256 bytes of UTF-8, such as the number of an order.
 // For 24 hours after a success, a repeat from any process of the same user changes nothing and gets
 // the first answer. Another write under that name gives [ErrAlreadyExists], and so does a repeated
-// transaction. Batches, pipelines and producers refuse this option.
+// transaction. Batches and producers refuse this option.
 func WithIdempotencyKey(key string) Option {
-	var err error
+	err := checkSize("idempotency key", len(key), idempotencyKeyBytesMax)
 	if key == "" {
 		err = invalid("the idempotency key is empty; give it a text, or leave the option out")
+	} else if !utf8.ValidString(key) { // In a pipeline, it would spoil the message of other writes.
+		err = invalid("the idempotency key is not UTF-8; pass it as hexadecimal text")
 	}
 	return Option{"WithIdempotencyKey", idempotencyOption, err,
 		func(s *settings) { s.idempotencyKey = key }}

@@ -26,20 +26,22 @@ type logCursor struct {
 // rest returns the request for a new stream. "From the end" must not begin again at another node,
 // which would skip records.
 func (c *logCursor) rest() proto.Message {
-	switch r := c.request; {
-	case c.places == nil:
-	case r.AllPartitions:
+	r := c.request
+	if c.places == nil {
+		return r
+	}
+	if r.Positions = nil; r.AllPartitions {
 		if r.Start, r.Places = nil, c.places; c.left != math.MaxUint64 {
 			r.Limit = c.left
 		}
-	default:
+	} else {
 		place := c.places[0]
 		r.Start = &logv1.ReadRequest_FromOffset{FromOffset: place.NextOffset}
 		if until := c.until(place); until != math.MaxUint64 {
 			r.Limit = until - place.NextOffset
 		}
 	}
-	return c.request
+	return r
 }
 
 // until returns the offset at which the read stops in a partition.
@@ -113,6 +115,7 @@ func (c *logCursor) read(ctx context.Context, stream *follower[logv1.ReadRespons
 			if err := stream.client.ended(ctx); err != nil {
 				return err
 			}
+			record.history = c.request.History
 			if c.advance(place, record.Offset+1); !yield(record) {
 				return nil
 			}

@@ -5,6 +5,7 @@ package rasputin
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"iter"
 	"math"
 	"time"
@@ -15,7 +16,7 @@ import (
 )
 
 const readLogOptions = logReadOption | skipTrimmedOption | limitOption | atOption | atLeastOption |
-	stalenessOption
+	stalenessOption | positionOption
 
 // StoredRecord is a record with its place in the partition.
 type StoredRecord struct {
@@ -28,6 +29,18 @@ type StoredRecord struct {
 	Time time.Time
 	// Partition counts from 0.
 	Partition int
+
+	history string
+}
+
+// Position returns a text that names the place behind the record, with its cluster and history. To
+// go on there in a later read, save it and pass it to [AfterPosition]. It is empty for the records
+// of a [Delivery], whose group has the position.
+func (r StoredRecord) Position() string {
+	if r.history == "" {
+		return ""
+	}
+	return fmt.Sprintf("%d-%d-%s", r.Partition, r.Offset+1, r.history)
 }
 
 // logSettings are the changes that options make to the first request of a read.
@@ -43,7 +56,8 @@ func readLogOption(name string, err error, change func(*logv1.ReadRequest)) Opti
 	}}
 }
 
-// FromOffset begins a read of a log at this offset.
+// FromOffset begins a read of a log at this offset. An offset does not say which cluster gave it,
+// so resume with [AfterPosition] instead.
 func FromOffset(offset uint64) Option {
 	return readLogOption("FromOffset", nil, func(r *logv1.ReadRequest) {
 		r.Start = &logv1.ReadRequest_FromOffset{FromOffset: offset}
@@ -96,9 +110,9 @@ func OnStart(function func(next, end uint64)) Option {
 // goes on at another node after a break. It fails when no node has served it for the timeout, or
 // with [ErrOffsetOutOfRange].
 //
-// One of [FromOffset], [FromTime], [FromEnd] and [FromGroup] chooses another beginning. It also
-// takes [WithFollow], [WithLimit], [WithSkipTrimmed], [OnStart], [At], [AtLeast] and
-// [WithStaleness].
+// One of [AfterPosition], [FromOffset], [FromTime], [FromEnd] and [FromGroup] chooses another
+// beginning. It also takes [WithFollow], [WithLimit], [WithSkipTrimmed], [OnStart], [At], [AtLeast]
+// and [WithStaleness].
 func (l *Log) Read(ctx context.Context, stream string, partition int,
 	options ...Option) iter.Seq2[StoredRecord, error] {
 	s, err := l.client.settings(options, "Log.Read", readLogOptions|onStartOption)
@@ -108,7 +122,8 @@ func (l *Log) Read(ctx context.Context, stream string, partition int,
 
 // ReadAll is [Log.Read] for all partitions of a stream, each in its order. Without [WithFollow]
 // they come one after another. [WithLimit] counts them together. It refuses [OnStart], and also
-// [FromOffset] if the stream has several partitions.
+// [FromOffset] if the stream has several partitions. With [AfterPosition], a partition that has no
+// position begins at its oldest record.
 func (l *Log) ReadAll(ctx context.Context, stream string,
 	options ...Option) iter.Seq2[StoredRecord, error] {
 	s, err := l.client.settings(options, "Log.ReadAll", readLogOptions)
@@ -124,6 +139,9 @@ func (l *Log) read(ctx context.Context, s *settings, refusal error,
 	how := cmp.Or(s.log, &logSettings{})
 	for _, change := range how.changes {
 		change(r)
+	}
+	if r.Positions = s.positions; len(r.Positions) > 0 && r.Start != nil {
+		refusal = invalid("AfterPosition says where the read begins; leave the other beginning out")
 	}
 	return iterateFollower(ctx, refusal, r.GetFromEnd(), func() *logReading {
 		cursor := &logCursor{request: proto.Clone(r).(*logv1.ReadRequest), onStart: how.onStart,

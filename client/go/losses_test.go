@@ -66,7 +66,8 @@ func TestIteratorsFromNowKeepTheirPositionBetweenLoopsAndEndWhenDropped(t *testi
 	c := connect(t, fakeNode{
 		changev1.ChangeService_Subscribe_FullMethodName: lasting(&ended,
 			func(r *changev1.SubscribeRequest) *changev1.SubscribeResponse {
-				return &changev1.SubscribeResponse{CompleteTo: r.After + 7}
+				position := r.Position + "1234567"
+				return &changev1.SubscribeResponse{CompleteTo: uint64(len(position)), Position: position}
 			}),
 		logv1.LogService_Read_FullMethodName: unary(
 			func(_ context.Context, r *logv1.ReadRequest) (*logv1.ReadResponse, error) {

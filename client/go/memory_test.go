@@ -93,7 +93,7 @@ func flood(response any, sent *atomic.Int64) func(grpc.ServerStream) error {
 func TestASubscriptionReadsLittleAhead(t *testing.T) {
 	var sent atomic.Int64
 	c := connect(t, fakeNode{changev1.ChangeService_Subscribe_FullMethodName: flood(
-		&changev1.SubscribeResponse{
+		&changev1.SubscribeResponse{Position: "p",
 			Changes: []*changev1.Change{{Value: make([]byte, mib)}}}, &sent)})
 	for _, err := range c.Subscribe(background, Interval{}) {
 		check(t, err)

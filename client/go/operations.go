@@ -22,8 +22,6 @@ type Op struct {
 	options   []Option
 }
 
-const inCommitOptions = collectionOption | leaseOption | keepExpiryOption
-
 type opKind uint8
 
 const (
@@ -38,14 +36,14 @@ const (
 // GetOp reads a key. In a commit it takes [InCollection].
 func GetOp(key string, options ...Option) Op { return Op{kind: getOp, key: key, options: options} }
 
-// SetOp writes a key. It takes [WithTTL], and in a commit also [InCollection], [WithLease] and
-// [WithKeepExpiry].
+// SetOp writes a key. It takes [WithTTL] and [WithKeepExpiry], and in a commit also [InCollection]
+// and [WithLease].
 func SetOp(key string, value []byte, options ...Option) Op {
 	return Op{kind: setOp, key: key, value: value, options: options}
 }
 
-// CompareAndSetOp writes a key if the condition holds. It takes [WithTTL]. A commit refuses it,
-// because it has comparisons for that.
+// CompareAndSetOp writes a key if the condition holds. It takes [WithTTL] and [WithKeepExpiry]. A
+// commit refuses it, because it has comparisons for that.
 func CompareAndSetOp(key string, value []byte, condition Condition, options ...Option) Op {
 	return Op{kind: compareAndSetOp, key: key, value: value, condition: condition, options: options}
 }
@@ -71,37 +69,75 @@ type OpResult struct {
 
 func (op Op) writes() bool { return op.kind != getOp }
 
-// settings checks the operation. The extra options are those that only a commit takes.
-func (op Op) settings(where, collection string, extra optionKinds) (settings, error) {
-	allowed := extra & collectionOption
-	err := checkKeyAndValue(op.key, op.value)
+// An opHome is a kind of call that consists of operations.
+type opHome struct {
+	what string
+	// Its operations refuse these options of their single calls [L-41].
+	refusals []optionRefusal
+}
+
+type optionRefusal struct {
+	kinds  optionKinds
+	reason string
+}
+
+var (
+	ofBatch = &opHome{"this operation of a batch", []optionRefusal{
+		{collectionOption | timeoutOption | quorumOption | readIndexOption | atOption,
+			"it applies to all operations together; pass it to Batch"},
+		{stalenessOption | atLeastOption, "a batch reads at the leaders; use Get or a pipeline"},
+		{leaseOption, "a lease needs a transaction; use a single call, a pipeline or a commit"},
+		{idempotencyOption, "a batch remembers no keys; use a single call, a pipeline or a commit"}}}
+	ofCommit = &opHome{"this operation of a commit", []optionRefusal{
+		{timeoutOption | idempotencyOption,
+			"it applies to all operations together; pass it to Commit or Transact"},
+		{quorumOption, "a commit always waits for a quorum; only Set and Batch need it"},
+		{readOptions &^ collectionOption, "a commit reads at its own version; use Get or a pipeline"}}}
+	ofTransaction = &opHome{"this write of a transaction", ofCommit.refusals}
+)
+
+// settings checks the operation.
+func (op Op) settings(home *opHome, collection string) (settings, error) {
+	allowed, err := deleteOptions|idempotencyOption, checkKeyAndValue(op.key, op.value)
 	switch op.kind {
 	case 0:
 		err = invalid("an operation is empty; make it with GetOp, SetOp or their like")
+	case getOp:
+		allowed = readOptions
 	case setOp:
-		allowed = extra | expiryOption
+		allowed |= setOptions
 	case appendOp:
 		err = invalid("an AppendOp may stand only in the Then of a commit; move it, or use Log.Append")
 	case addOp:
 		allowed |= expiryOption
 	case compareAndSetOp:
-		allowed, err = expiryOption, checkCompareAndSet(op.key, op.value, op.condition)
+		allowed, err = allowed|setOptions, checkCompareAndSet(op.key, op.value, op.condition)
 	}
-	s, optionErr := settings{collection: collection}.with(op.options, where, allowed)
+	allowed |= timeoutOption
+	for _, option := range op.options {
+		for _, refusal := range home.refusals {
+			if option.kind&allowed&refusal.kinds != 0 {
+				err = cmp.Or(err, invalid("%s does not take the option %s, because %s", home.what,
+					option.name, refusal.reason))
+			}
+		}
+	}
+	s, optionErr := settings{collection: collection}.with(op.options, home.what, allowed)
 	return s, cmp.Or(err, optionErr)
 }
 
 func (op Op) inBatch() (*kvv1.BatchOperation, error) {
-	s, err := op.settings("this operation of a batch", "", 0)
+	s, err := op.settings(ofBatch, "")
 	key, encoded := []byte(op.key), &kvv1.BatchOperation{}
 	switch op.kind {
 	case getOp:
 		encoded.Operation = &kvv1.BatchOperation_Get{Get: &kvv1.GetOperation{Key: key}}
 	case setOp:
-		encoded.Operation = &kvv1.BatchOperation_Set{
-			Set: &kvv1.SetOperation{Key: key, Value: op.value, ExpiresAfterMs: s.expiryMs}}
+		encoded.Operation = &kvv1.BatchOperation_Set{Set: &kvv1.SetOperation{Key: key,
+			Value: op.value, ExpiresAfterMs: s.expiryMs, KeepExpiry: s.has(keepExpiryOption)}}
 	case compareAndSetOp:
-		cas := &kvv1.CasOperation{Key: key, Value: op.value, ExpiresAfterMs: s.expiryMs}
+		cas := &kvv1.CasOperation{Key: key, Value: op.value, ExpiresAfterMs: s.expiryMs,
+			KeepExpiry: s.has(keepExpiryOption)}
 		switch c := op.condition; c.kind {
 		case ifValue:
 			cas.Expected = &kvv1.CasOperation_ExpectedValue{ExpectedValue: c.value}
@@ -120,7 +156,7 @@ func (op Op) inBatch() (*kvv1.BatchOperation, error) {
 }
 
 func (op Op) inCommit(collection string) (*txnv1.Operation, error) {
-	s, err := op.settings("this operation of a commit", collection, inCommitOptions)
+	s, err := op.settings(ofCommit, collection)
 	key, encoded := []byte(op.key), &txnv1.Operation{Collection: s.collection}
 	switch op.kind {
 	case getOp:

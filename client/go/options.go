@@ -5,6 +5,7 @@ package rasputin
 import (
 	"cmp"
 	"maps"
+	"slices"
 	"time"
 
 	typev1 "rasputin.example/rasputin.git/client/go/gen/rasputin/type/v1"
@@ -67,6 +68,10 @@ const (
 	allowEmptyOption
 	allowDeletionOption
 	onStartOption
+	afterVersionOption
+	positionOption
+	previousOption
+	subscriberOption
 
 	readOptions = collectionOption | atOption | stalenessOption | readIndexOption | atLeastOption
 )
@@ -86,7 +91,8 @@ type settings struct {
 	snapshotVersion                    *Version
 	expectedOffset, offset, byteLength uint64
 	recordTimeMs                       uint64
-	group                              string
+	group, subscriber                  string
+	positions                          []string
 	creation                           *CollectionOptions
 	appended                           *[]LogAppended
 	repeated                           *bool
@@ -206,7 +212,7 @@ func WithLease(id LeaseID) Option {
 
 // WithKeepExpiry lets a key that exists keep its expiry and its lease. [WithTTL] then applies only
 // if the write creates the key. Without that, [Client.Set] refuses an absent key with
-// [ErrFailedPrecondition]. It excludes [WithLease], and a batch refuses it.
+// [ErrFailedPrecondition]. It excludes [WithLease].
 func WithKeepExpiry() Option { return Option{name: "WithKeepExpiry", kind: keepExpiryOption} }
 
 // WithQuorum waits for a quorum even in a collection that allows leader-only acknowledgements.
@@ -240,8 +246,8 @@ func WithPageSize(count int) Option {
 func WithEachPage() Option { return Option{name: "WithEachPage", kind: eachPageOption} }
 
 // WithSnapshot keeps the version of a scan readable for ten minutes after its end, for [At] and
-// [After]. Unless version is nil, the scan stores it there before its first entry, also if it finds
-// none.
+// [AfterVersion]. Unless version is nil, the scan stores it there before its first entry, also if
+// it finds none.
 func WithSnapshot(version *Version) Option {
 	return Option{"WithSnapshot", snapshotOption, nil,
 		func(s *settings) { s.snapshotVersion = version }}
@@ -253,12 +259,37 @@ func WithHold(hold time.Duration) Option {
 		func(s *settings) { s.holdMs = milliseconds(hold) }}
 }
 
-// After asks for the changes above a version. Leave it out to begin "from now on". A call refuses
-// the version 0, which would skip all earlier changes.
+// After makes a wait ask for a change above a version. Leave it out to begin "from now on". A call
+// refuses the version 0, which would skip all earlier changes. A subscription takes [AfterPosition]
+// or [AfterVersion] instead.
 func After(version Version) Option {
 	return Option{"After", afterOption, checkNotZero("the version of After", version),
 		func(s *settings) { s.after = uint64(version) }}
 }
+
+// AfterVersion begins a subscription above a version, such as that of a snapshot. A version does
+// not say which cluster gave it, so save [ChangeBatch.Position] in order to resume later.
+func AfterVersion(version Version) Option {
+	return Option{"AfterVersion", afterVersionOption,
+		checkNotZero("the version of AfterVersion", version),
+		func(s *settings) { s.after = uint64(version) }}
+}
+
+// AfterPosition goes on behind a saved position. A subscription and a new subscriber take one
+// [ChangeBatch.Position]. A read of a log takes at most one [StoredRecord.Position] for each
+// partition. A position of another cluster, collection or history gives [ErrHistoryGone].
+func AfterPosition(positions ...string) Option {
+	var err error
+	if positions = slices.Clone(positions); len(positions) == 0 || slices.Contains(positions, "") {
+		err = invalid("the position is empty; pass that of a batch or a record, or leave " +
+			"AfterPosition out")
+	}
+	return Option{"AfterPosition", positionOption, err,
+		func(s *settings) { s.positions = append(s.positions, positions...) }}
+}
+
+// WithPrevious makes a subscription deliver [Change.Previous]. Only a collection of keys allows it.
+func WithPrevious() Option { return Option{name: "WithPrevious", kind: previousOption} }
 
 // WithOrderByKey orders only the changes of each key, so that no range waits for another. Changes
 // above [ChangeBatch.CompleteTo] may then come, and may come again after a break.

@@ -155,7 +155,7 @@ func (p *Pipeline) Get(ctx context.Context, key string, options ...Option) *Futu
 // Set starts what [Client.Set] does.
 func (p *Pipeline) Set(ctx context.Context, key string, value []byte,
 	options ...Option) *Future[SetResult] {
-	s, err := p.client.settings(options, "Set", setOptions)
+	s, err := p.client.settings(options, "Set", setOptions|idempotencyOption)
 	f, request := newFuture[SetResult](key, len(value)), s.setRequest(key, bytes.Clone(value))
 	f.op.request = &kvv1.PipelineOperation{Operation: &kvv1.PipelineOperation_Set{Set: request}}
 	f.op.requestID = &request.RequestId
@@ -166,7 +166,7 @@ func (p *Pipeline) Set(ctx context.Context, key string, value []byte,
 // CompareAndSet starts what [Client.CompareAndSet] does.
 func (p *Pipeline) CompareAndSet(ctx context.Context, key string, value []byte, condition Condition,
 	options ...Option) *Future[CompareAndSetResult] {
-	s, err := p.client.settings(options, "CompareAndSet", setOptions)
+	s, err := p.client.settings(options, "CompareAndSet", setOptions|idempotencyOption)
 	f := newFuture[CompareAndSetResult](key, len(value)+len(condition.value))
 	request := s.compareAndSetRequest(key, bytes.Clone(value), condition)
 	f.op.request = &kvv1.PipelineOperation{Operation: &kvv1.PipelineOperation_Cas{Cas: request}}
@@ -178,7 +178,7 @@ func (p *Pipeline) CompareAndSet(ctx context.Context, key string, value []byte, 
 // Delete starts what [Client.Delete] does.
 func (p *Pipeline) Delete(ctx context.Context, key string,
 	options ...Option) *Future[DeleteResult] {
-	s, err := p.client.settings(options, "Delete", deleteOptions)
+	s, err := p.client.settings(options, "Delete", deleteOptions|idempotencyOption)
 	f, request := newFuture[DeleteResult](key, 0), s.deleteRequest(key)
 	f.op.request = &kvv1.PipelineOperation{
 		Operation: &kvv1.PipelineOperation_Delete{Delete: request}}

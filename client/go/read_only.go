@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"google.golang.org/grpc/codes"
+
+	kvv1 "rasputin.example/rasputin.git/client/go/gen/rasputin/kv/v1"
 )
 
 const (
@@ -82,7 +84,61 @@ func (h *heldSnapshot) prepare(ctx context.Context, s *settings) error {
 	return h.keep(ctx, s.plan)
 }
 
-func (h *heldSnapshot) get(ctx context.Context, s *settings, key string) (Entry, error) {
+// get reads keys in batches of one collection each. With single, there is one, which needs none.
+func (h *heldSnapshot) get(ctx context.Context, s settings, places []place, single bool) (
+	[]Entry, error) {
+	entries := make([]Entry, len(places))
+	indexesIn := map[string][]int{}
+	for i, where := range places {
+		indexesIn[where.collection] = append(indexesIn[where.collection], i)
+	}
+	for collection, all := range indexesIn {
+		s.collection = collection
+		for part := range slices.Chunk(all, MaxBatchOps) {
+			answers, err := make([]*kvv1.BatchResult, 1), error(nil)
+			if !single {
+				answers, err = h.batch(ctx, &s, places, part)
+			}
+			for n := 0; n < len(part) && err == nil; n++ {
+				entries[part[n]], err = h.entry(ctx, &s, places[part[n]].key, answers[n].GetGet())
+			}
+			if err != nil {
+				return nil, err
+			}
+		}
+	}
+	return entries, nil
+}
+
+// batch does not repeat for single errors, because what does not fit into the answer never will.
+func (h *heldSnapshot) batch(ctx context.Context, s *settings, places []place, part []int) (
+	[]*kvv1.BatchResult, error) {
+	if err := h.prepare(ctx, s); err != nil {
+		return nil, err
+	}
+	ops := make([]Op, len(part))
+	for n, i := range part {
+		ops[n] = GetOp(places[i].key)
+	}
+	request, err := s.batchRequest(ops)
+	if err != nil {
+		return nil, err
+	}
+	var response kvv1.BatchResponse
+	err = h.client.call(ctx, s.plan, kvv1.KvService_Batch_FullMethodName, request, &response)
+	if err == nil && len(response.Results) != len(ops) {
+		err = wrongResult().err
+	}
+	return response.Results, err
+}
+
+// entry gets the key by itself, unless a batch has given an answer.
+func (h *heldSnapshot) entry(ctx context.Context, s *settings, key string,
+	answer *kvv1.GetResponse) (Entry, error) {
+	if answer != nil {
+		answer.ReadVersion = uint64(h.version)
+		return entryOf(key, answer), nil
+	}
 	if err := h.prepare(ctx, s); err != nil {
 		return Entry{}, err
 	}

@@ -29,39 +29,56 @@ type runReads struct {
 	eager bool
 }
 
-func (r *runReads) get(ctx context.Context, s *settings, key string) (entry Entry, err error) {
-	if len(r.all) > 0 {
-		entry, err = r.getFurther(ctx, s, key)
-	} else if entry, err = r.client.get(ctx, s, key); err == nil {
-		r.version, r.readVersion = entry.ReadVersion, entry.ReadVersion
+// get reads keys that the run has not read. With single, there is one, which as the first read
+// needs no commit.
+func (r *runReads) get(ctx context.Context, s settings, places []place, single bool) (
+	entries []Entry, err error) {
+	if s.collection = places[0].collection; single && len(r.all) == 0 {
+		entries, err = r.getFirst(ctx, &s, places[0].key)
+	} else {
+		entries, err = r.getChecked(ctx, &s, places)
 	}
 	if err != nil {
-		return Entry{}, err
+		return nil, err
 	}
-	condition := IfAbsent()
-	if entry.Found {
-		condition = IfVersion(entry.Version)
+	reads := make([]Comparison, len(places))
+	for i, entry := range entries {
+		if reads[i] = (Comparison{places[i].collection, entry.Key, IfAbsent()}); entry.Found {
+			reads[i].Condition = IfVersion(entry.Version)
+		}
 	}
-	if err := r.add(ctx, s, Comparison{s.collection, key, condition}); err != nil {
-		return Entry{}, err
+	if err := r.add(ctx, &s, reads...); err != nil {
+		return nil, err
 	}
-	return entry, nil
+	return entries, nil
 }
 
-func (r *runReads) getFurther(ctx context.Context, s *settings, key string) (Entry, error) {
-	step := Commit{Then: []Op{GetOp(key)}}
-	response, err := r.check(ctx, s, s.planFor(key), step)
+func (r *runReads) getFirst(ctx context.Context, s *settings, key string) ([]Entry, error) {
+	entry, err := r.client.get(ctx, s, key)
+	r.version, r.readVersion = entry.ReadVersion, entry.ReadVersion
+	return []Entry{entry}, err
+}
+
+func (r *runReads) getChecked(ctx context.Context, s *settings, places []place) ([]Entry, error) {
+	step := Commit{Then: make([]Op, len(places))}
+	for i, where := range places {
+		step.Then[i] = GetOp(where.key, InCollection(where.collection))
+	}
+	response, err := r.check(ctx, s, s.planFor(places[0].key), step)
 	if err != nil {
-		return Entry{}, err
+		return nil, err
 	}
 	result, f := step.result(response)
 	if f != nil {
-		return Entry{}, f.err
+		return nil, f.err
 	}
-	r.note(response, len(r.all)+1)
-	entry := result.Results[0].Get
-	entry.ReadVersion = r.readVersion
-	return entry, nil
+	r.note(response, len(r.all)+len(places))
+	entries := make([]Entry, len(places))
+	for i, one := range result.Results {
+		entries[i] = one.Get
+		entries[i].ReadVersion = r.readVersion
+	}
+	return entries, nil
 }
 
 // addScan must succeed before the function sees the rows. Unless instant is 0, the whole interval

@@ -29,13 +29,17 @@ const (
 // [WithEachPage]. With the last one or [WithStaleness], each page has a moment of its own.
 func (c *Client) Scan(ctx context.Context, interval Interval,
 	options ...Option) iter.Seq2[Entry, error] {
-	s, err := c.settings(options, "Scan", scanOptions)
+	s, err := c.scanSettings(options, "Scan", interval)
+	return iterate(err, func(yield func(Entry) bool) error { return c.scan(ctx, s, interval, yield) })
+}
+
+// scanSettings also checks the interval.
+func (c *Client) scanSettings(options []Option, call string, interval Interval) (settings, error) {
+	s, err := c.settings(options, call, scanOptions)
 	if s.has(snapshotOption) && s.has(atOption|atLeastOption|stalenessOption|eachPageOption) {
 		err = invalid("WithSnapshot excludes At, AtLeast, WithStaleness and WithEachPage")
 	}
-	return iterate(cmp.Or(err, interval.check()), func(yield func(Entry) bool) error {
-		return c.scan(ctx, s, interval, yield)
-	})
+	return s, cmp.Or(err, interval.check())
 }
 
 // iterate makes an iterator whose last item is the error of run. If the arguments were refused, it
@@ -65,8 +69,9 @@ type scanner struct {
 	tell     *Version
 	version  uint64 // It is that of the first response.
 	answered bool
-	// instant is the version of an ascending scan that one response has covered, and otherwise 0.
-	instant Version
+	// covered is that of the only response so far, and otherwise nil.
+	covered *kvv1.KeySpan
+	counted uint64 // It is the sum of the responses' counts.
 }
 
 func newScanner(s *settings, interval Interval) *scanner {
@@ -93,6 +98,7 @@ func (s *scanner) each(ctx context.Context, c *Client, p plan, yield func(Entry)
 		if err != nil {
 			return err
 		}
+		s.counted += response.Count
 		var moved bool
 		if moved, done = s.advance(response); done {
 			stream.finish()
@@ -117,18 +123,14 @@ func (s *scanner) each(ctx context.Context, c *Client, p plan, yield func(Entry)
 func (s *scanner) noteMoment(response *kvv1.ScanResponse) error {
 	r := s.request
 	oneMoment := !r.EachPage && r.StalenessMaxMs == 0
-	if s.instant = 0; s.answered {
+	if s.covered = nil; s.answered {
 		if oneMoment && response.ReadVersion != s.version {
 			return newError(codes.FailedPrecondition, ReasonFailedPrecondition,
 				upgradeAdvice+": the pages of a scan show different moments")
 		}
 		return nil
 	}
-	s.answered, s.version = true, response.ReadVersion
-	// A node sends no response for an empty range, so even the only one may cover just a part.
-	if bytes.Equal(response.Covered.GetStart(), r.Start) {
-		s.instant = Version(s.version)
-	}
+	s.answered, s.version, s.covered = true, response.ReadVersion, response.Covered
 	if s.tell != nil {
 		*s.tell = Version(s.version)
 	}
@@ -136,6 +138,17 @@ func (s *scanner) noteMoment(response *kvv1.ScanResponse) error {
 		r.At, r.Snapshot, r.AtLeastVersion, r.Consistency = s.version, false, 0, 0
 	}
 	return nil
+}
+
+// instantOf returns the version at which one response has read all of an interval, or else 0. A
+// node sends no response for an empty range, so even the only one may cover just a part.
+func (s *scanner) instantOf(interval Interval) Version {
+	start, end := string(s.covered.GetStart()), string(s.covered.GetEnd())
+	if s.covered == nil || interval.Start < start ||
+		end != "" && (interval.End == "" || interval.End > end) {
+		return 0
+	}
+	return Version(s.version)
 }
 
 // advance takes what a response covers out of the request.

@@ -24,7 +24,7 @@ const (
 
 // Tx is one run of a transaction's function. All its reads show one state of the store, together
 // with its own writes, which take effect only when the function has returned nil. Concurrent calls
-// run one after another. It ends with the function.
+// run one after another, but gets that wait share one round trip. It ends with the function.
 //
 // If an earlier read is out of date, a read gives [ErrConflict], and so do all later ones. Return
 // that error, and the function runs again. The methods without a result check their arguments, and
@@ -33,6 +33,7 @@ type Tx struct {
 	client   *Client
 	settings settings
 	snapshot *heldSnapshot // Only a read-only transaction has one.
+	gets     getLine
 
 	mu        sync.Mutex
 	known     map[place]Entry
@@ -206,48 +207,18 @@ func (tx *Tx) lockToChange() {
 	}
 }
 
-// Get reads a key, and gives the same answer each time. An entry that the transaction has written
-// itself has no version yet. It takes [InCollection].
-func (tx *Tx) Get(ctx context.Context, key string, options ...Option) (Entry, error) {
-	tx.lock()
-	defer tx.mu.Unlock()
-	s, err := tx.settings.with(options, "Tx.Get", collectionOption|timeoutOption)
-	if err := cmp.Or(tx.reads.lost, err, checkKey(key)); err != nil {
-		return Entry{}, err
-	}
-	if s.collection = fullName(s.collection); tx.snapshot != nil {
-		return tx.snapshot.get(ctx, &s, key)
-	}
-	where := place{s.collection, key}
-	op, written := tx.writes[where]
-	if written && op.kind != addOp {
-		return op.writtenEntry(), nil
-	}
-	entry, ok := tx.known[where]
-	if !ok {
-		if entry, err = tx.reads.get(ctx, &s, key); err != nil {
-			return Entry{}, err
-		}
-		tx.known[where] = entry
-	}
-	if written {
-		return op.addedTo(entry)
-	}
-	entry.Value = bytes.Clone(entry.Value)
-	return entry, nil
-}
-
 func (op Op) writtenEntry() Entry {
 	return Entry{Key: op.key, Found: op.kind == setOp, Value: bytes.Clone(op.value)}
 }
 
-// Scan reads an interval in ascending order, and protects it against new, changed and deleted keys.
-// The keys may have 1 MiB together, except with [WithReadOnly]. It takes [InCollection] and
-// [WithLimit].
+// Scan reads an interval in the order of its keys, and protects it against new, changed and deleted
+// keys. If its limit stops it, it protects only the part that it has read. The keys may have 1 MiB
+// together, except with [WithReadOnly]. It takes [InCollection], [WithLimit] and [WithReverse].
 func (tx *Tx) Scan(ctx context.Context, interval Interval, options ...Option) ([]Entry, error) {
 	tx.lock()
 	defer tx.mu.Unlock()
-	s, err := tx.settings.with(options, "Tx.Scan", collectionOption|limitOption|timeoutOption)
+	s, err := tx.settings.with(options, "Tx.Scan",
+		collectionOption|limitOption|reverseOption|timeoutOption)
 	if err := cmp.Or(tx.reads.lost, err, interval.check()); err != nil || interval.isEmpty() {
 		return nil, err
 	}
@@ -260,7 +231,9 @@ func (tx *Tx) Scan(ctx context.Context, interval Interval, options ...Option) ([
 	if limit != 0 {
 		s.limit += uint64(deletions)
 	}
-	stored, instant, err := tx.readStored(ctx, s, interval)
+	s.given |= eachPageOption // The run compares the rows anyway.
+	reader := newScanner(&s, interval)
+	stored, err := tx.readStored(ctx, s.plan, reader)
 	if err != nil {
 		return nil, err
 	}
@@ -273,13 +246,22 @@ func (tx *Tx) Scan(ctx context.Context, interval Interval, options ...Option) ([
 		}
 	}
 	slices.SortFunc(entries, func(a, b Entry) int { return cmp.Compare(a.Key, b.Key) })
+	reverse := s.has(reverseOption)
+	if reverse {
+		slices.Reverse(entries)
+		slices.Reverse(stored) // A comparison lists its rows in ascending order.
+	}
 	if limit != 0 && len(entries) >= limit {
 		// What lies behind the last entry has no effect on the result, and may change.
-		entries = entries[:limit]
-		interval.End = keyAfter(entries[limit-1].Key)
+		if entries = entries[:limit]; reverse {
+			interval.Start = entries[limit-1].Key
+		} else {
+			interval.End = keyAfter(entries[limit-1].Key)
+		}
 		stored = slices.DeleteFunc(stored, func(e Entry) bool { return !interval.contains(e.Key) })
 	}
-	if err := tx.reads.addScan(ctx, &s, comparisonsOf(interval, stored), instant); err != nil {
+	err = tx.reads.addScan(ctx, &s, comparisonsOf(interval, stored), reader.instantOf(interval))
+	if err != nil {
 		return nil, err
 	}
 	for i, entry := range entries {
@@ -305,24 +287,18 @@ func (tx *Tx) writtenIn(interval Interval) (entries []Entry, deletions int) {
 	return entries, deletions
 }
 
-// readStored also returns the version of the whole interval, if it was read at one instant.
-func (tx *Tx) readStored(ctx context.Context, s settings, interval Interval) (
-	stored []Entry, instant Version, _ error) {
+func (tx *Tx) readStored(ctx context.Context, p plan, reader *scanner) (stored []Entry, _ error) {
 	keyBytes := 0
-	s.given |= eachPageOption // The run compares the rows anyway.
-	reader := newScanner(&s, interval)
-	err := reader.each(ctx, tx.client, s.plan, func(entry Entry) bool {
+	err := reader.each(ctx, tx.client, p, func(entry Entry) bool {
 		stored = append(stored, entry)
 		keyBytes += len(entry.Key)
 		return keyBytes <= commitKeyBytesMax
 	})
 	if keyBytes > commitKeyBytesMax {
-		return nil, 0, invalid("the scan has more than %d bytes of keys, which a commit cannot "+
+		return nil, invalid("the scan has more than %d bytes of keys, which a commit cannot "+
 			"compare; give it a limit, or use WithReadOnly", commitKeyBytesMax)
-	} else if err != nil {
-		return nil, 0, err
 	}
-	return stored, reader.instant, nil
+	return stored, err
 }
 
 // comparisonsOf divides the interval into parts that a commit can compare.
@@ -368,7 +344,7 @@ func (tx *Tx) write(op Op) {
 
 // placeOfWrite also checks the operation.
 func (tx *Tx) placeOfWrite(op Op) place {
-	s, err := op.settings("this write of a transaction", tx.settings.collection, inCommitOptions)
+	s, err := op.settings(ofTransaction, tx.settings.collection)
 	tx.mistake = cmp.Or(tx.mistake, err)
 	return placeOf(s.collection, op.key)
 }

@@ -9,8 +9,11 @@ import (
 	"testing"
 	"time"
 
+	"google.golang.org/grpc/codes"
+
 	kvv1 "rasputin.example/rasputin.git/client/go/gen/rasputin/kv/v1"
 	txnv1 "rasputin.example/rasputin.git/client/go/gen/rasputin/txn/v1"
+	rasputinv1 "rasputin.example/rasputin.git/client/go/gen/rasputin/v1"
 )
 
 func TestABurstOfCommitsWaitsUnsent(t *testing.T) {
@@ -60,6 +63,69 @@ func TestAReadOnlyTransactionProlongsItsSnapshot(t *testing.T) {
 	}
 }
 
+// sharedGets runs a transaction in which the gets of "a" and "b" wait together. The get of "a"
+// makes their call under ctx, and the node answers that with the error of share.
+func sharedGets(ctx context.Context, t *testing.T, share func(context.Context) error) (a, b error) {
+	var shared atomic.Int64
+	c := connect(t, fakeNode{commitMethod: unary(
+		func(call context.Context, r *txnv1.CommitRequest) (*txnv1.CommitResponse, error) {
+			if len(r.Operations) > 1 {
+				shared.Add(1)
+				return nil, share(call)
+			}
+			return &txnv1.CommitResponse{Success: true, Version: 1, Results: []*kvv1.BatchResult{
+				{Result: &kvv1.BatchResult_Get{Get: &kvv1.GetResponse{}}}}}, nil
+		})})
+	check(t, errorOf(c.Transact(background, func(tx *Tx) error {
+		check(t, errorOf(tx.GetMany(background, []string{"first"})))
+		tx.mu.Lock()
+		start := func(ctx context.Context, key string, waiting int) chan error {
+			end := make(chan error, 1)
+			go func() { end <- errorOf(tx.Get(ctx, key)) }()
+			eventually(t, "the get to wait", func() bool {
+				tx.gets.mu.Lock()
+				defer tx.gets.mu.Unlock()
+				return len(tx.gets.waiting) == waiting
+			})
+			return end
+		}
+		endOfA, endOfB := start(ctx, "a", 1), start(background, "b", 2)
+		tx.mu.Unlock()
+		a, b = <-endOfA, <-endOfB
+		return nil
+	})))
+	if shared.Load() != 1 {
+		t.Errorf("%d calls were shared", shared.Load())
+	}
+	return a, b
+}
+
+func TestGetsThatAreTooLargeTogetherGoSingly(t *testing.T) {
+	check(t, errors.Join(sharedGets(background, t, func(context.Context) error {
+		return refusal(codes.InvalidArgument, rasputinv1.ErrorReason_ERROR_REASON_INVALID_ARGUMENT)
+	})))
+}
+
+func TestGetsShareTheRefusalOfTheirCall(t *testing.T) {
+	a, b := sharedGets(background, t, func(context.Context) error {
+		return refusal(codes.NotFound, rasputinv1.ErrorReason_ERROR_REASON_NOT_FOUND)
+	})
+	checkIs(t, a, ErrNotFound)
+	checkIs(t, b, ErrNotFound)
+}
+
+func TestACancellationEndsOnlyItsOwnGet(t *testing.T) {
+	ctx, cancel := context.WithCancel(background)
+	defer cancel()
+	a, b := sharedGets(ctx, t, func(call context.Context) error {
+		cancel()
+		<-call.Done()
+		return call.Err()
+	})
+	checkIs(t, a, context.Canceled)
+	check(t, b)
+}
+
 func TestAnIdempotencyKeyOrAKeptExpiryIsNeverDropped(t *testing.T) {
 	c, named := connect(t, fakeNode{}), WithIdempotencyKey("order")
 	p := c.Pipeline()
@@ -68,9 +134,9 @@ func TestAnIdempotencyKeyOrAKeptExpiryIsNeverDropped(t *testing.T) {
 		errorOf(c.Set(background, "k", nil, WithIdempotencyKey(""))),
 		errorOf(c.Set(background, "k", nil, WithKeepExpiry(), WithLease(1))),
 		errorOf(c.Batch(background, []Op{SetOp("k", nil, named)})),
-		errorOf(c.Batch(background, []Op{CompareAndSetOp("k", nil, IfAbsent(), WithKeepExpiry())})),
+		errorOf(c.Batch(background, []Op{DeleteOp("k", WithKeepExpiry())})),
 		errorOf(c.Commit(background, Commit{Then: []Op{DeleteOp("k", named)}})),
-		errorOf(p.Set(background, "k", nil, named).Result()),
+		errorOf(p.Set(background, "k", nil, WithIdempotencyKey("\xff")).Result()),
 		errorOf(c.Transact(background, func(tx *Tx) error { tx.Add("k", 1, named); return nil })),
 		errorOf(c.Transact(background, func(*Tx) error { return nil }, named, WithReadOnly())),
 	} {

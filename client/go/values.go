@@ -33,8 +33,8 @@ type Entry struct {
 	Expires Version
 	// Lease is the client lease with which the key ends, or 0.
 	Lease LeaseID
-	// ReadVersion says up to which version the entry includes all changes. Pass it to [After]. It
-	// is 0 in a batch and in a commit.
+	// ReadVersion says up to which version the entry includes all changes. A wait takes it as
+	// [After]. It is 0 in a batch and in a commit.
 	ReadVersion Version
 }
 

@@ -48,7 +48,7 @@ func (d *driver) logs(ctx context.Context, c *command) (any, error) {
 }
 
 func (c *command) logReadOptions() options {
-	all := optional(c.guarantees(), c.Limit, rasputin.WithLimit)
+	all := optional(c.after(c.guarantees()), c.Limit, rasputin.WithLimit)
 	all = optional(all, c.FromOffset, rasputin.FromOffset)
 	all = optional(all, c.FromGroup, rasputin.FromGroup)
 	all = optional(all, c.FromTimeMs,
@@ -67,8 +67,8 @@ func (r record) forLibrary() rasputin.Record {
 
 func recordOf(r rasputin.StoredRecord) object {
 	return object{"offset": r.Offset, "key": []byte(r.Key), "value": available(r.Value, true),
-		"partition": r.Partition,
-		"time_ms":   r.Time.UnixMilli(), "headers": each(r.Headers, func(h rasputin.Header) []any {
+		"partition": r.Partition, "position": r.Position(),
+		"time_ms": r.Time.UnixMilli(), "headers": each(r.Headers, func(h rasputin.Header) []any {
 			return []any{[]byte(h.Name), available(h.Value, true)}
 		})}
 }

@@ -5,6 +5,8 @@ package main
 import (
 	"encoding/base64"
 	"encoding/json"
+	"log"
+	"strconv"
 	"time"
 
 	rasputin "rasputin.example/rasputin.git/client/go"
@@ -31,6 +33,8 @@ func (m *milliseconds) duration() time.Duration {
 // A command has the fields of all operations. A pointer is nil if its field is missing.
 type command struct {
 	Op, Collection, Group, Path, Metric string
+	Subscriber                          *string
+	After                               json.RawMessage
 	Key, Start, End, Stream, Name       binary
 	Prefix, Delimiter                   *binary
 	Value, Data, Holder                 []byte
@@ -47,7 +51,7 @@ type command struct {
 	Collections                         []string
 	Swallow, Unordered, Unread          bool
 	Stray                               string
-	Reverse, Observed                   bool
+	Reverse, Observed, Previous         bool
 	Options                             json.RawMessage
 	Metadata                            map[string]string
 	Quantiles                           []float64
@@ -58,7 +62,7 @@ type command struct {
 	Operations, Otherwise, Comparisons, Steps, Commands, Appends []command
 
 	At              *rasputin.Version `json:"at,string"`
-	After           *rasputin.Version `json:"after,string"`
+	AfterVersion    *rasputin.Version `json:"after_version,string"`
 	Version         *rasputin.Version `json:"version,string"`
 	AtLeastVersion  *rasputin.Version `json:"at_least_version,string"`
 	ExpectedVersion *rasputin.Version `json:"expected_version,string"`
@@ -170,10 +174,30 @@ func (c *command) guarantees() options {
 	return flagged(all, c.Quorum, rasputin.WithQuorum)
 }
 
+// after adds the field of that name, which is a version, a position or a list of positions.
+func (c *command) after(all options) options {
+	if c.After == nil {
+		return all
+	}
+	texts := make([]string, 1)
+	if json.Unmarshal(c.After, &texts[0]) != nil && json.Unmarshal(c.After, &texts) != nil {
+		log.Fatalf("after is neither text nor a list of texts: %s", c.After)
+	}
+	if c.Op != "wait_for_change" {
+		return append(all, rasputin.AfterPosition(texts...))
+	}
+	version, err := strconv.ParseUint(texts[0], 10, 64)
+	if err != nil {
+		log.Fatal(err)
+	}
+	return append(all, rasputin.After(rasputin.Version(version)))
+}
+
 // keyOptions returns all options of a command on keys.
 func (c *command) keyOptions() options {
-	all := append(c.inCollection(), c.guarantees()...)
-	all = optional(all, c.After, rasputin.After)
+	all := c.after(append(c.inCollection(), c.guarantees()...))
+	all = optional(all, c.AfterVersion, rasputin.AfterVersion)
+	all = flagged(all, c.Previous, rasputin.WithPrevious)
 	all = optional(all, c.Lease, rasputin.WithLease)
 	all = optional(all, c.Limit, rasputin.WithLimit)
 	all = optional(all, c.PageSize, rasputin.WithPageSize)

@@ -227,6 +227,13 @@ func step(ctx context.Context, tx *rasputin.Tx, c *command, reads *[]any) error 
 			return err
 		}
 		*reads = append(*reads, available(entry.Value, entry.Found))
+	case "get_many":
+		keys := each(c.Keys, func(key binary) string { return string(key) })
+		entries, err := tx.GetMany(ctx, keys, c.keyOptions()...)
+		for _, entry := range entries {
+			*reads = append(*reads, available(entry.Value, entry.Found))
+		}
+		return err
 	case "get_at_once":
 		return getAtOnce(ctx, tx, c, reads)
 	case "scan":
@@ -267,10 +274,24 @@ func (d *driver) changes(ctx context.Context, c *command) (any, error) {
 	switch c.Op {
 	case "subscribe":
 		return open(d, func(ctx context.Context) iter.Seq2[rasputin.ChangeBatch, error] {
-			return d.client.Subscribe(ctx, c.interval(), c.keyOptions()...)
+			return d.client.Subscribe(ctx, c.interval(),
+				optional(c.keyOptions(), c.Subscriber, rasputin.AsSubscriber)...)
 		}, func(batch rasputin.ChangeBatch) object {
-			return object{"complete_to": batch.CompleteTo, "changes": each(batch.Changes, changeOf)}
+			d.batch = batch
+			return object{"complete_to": batch.CompleteTo, "position": batch.Position,
+				"changes": each(batch.Changes, changeOf)}
 		})
+	case "acknowledge":
+		return nil, d.batch.Acknowledge(ctx, c.timeout()...)
+	case "create_subscriber":
+		made, err := d.client.CreateSubscriber(ctx, *c.Subscriber, c.interval(), c.keyOptions()...)
+		return subscriberOf(made), err
+	case "list_subscribers":
+		all, err := d.client.ListSubscribers(ctx, c.keyOptions()...)
+		return each(all, subscriberOf), err
+	case "remove_subscriber":
+		found, err := d.client.RemoveSubscriber(ctx, *c.Subscriber, c.keyOptions()...)
+		return object{"found": found}, err
 	case "watch":
 		return open(d, func(ctx context.Context) iter.Seq2[rasputin.Entry, error] {
 			return d.client.Watch(ctx, string(c.Key), c.keyOptions()...)
@@ -290,7 +311,13 @@ func (d *driver) changes(ctx context.Context, c *command) (any, error) {
 
 func changeOf(c rasputin.Change) object {
 	return object{"key": []byte(c.Key), "value": available(c.Value, !c.Deleted && !c.ValueOmitted),
-		"version": c.Version, "deleted": c.Deleted}
+		"version": c.Version, "deleted": c.Deleted, "expired": c.Expired,
+		"transaction": c.Transaction, "previous": entryOf(valueOf(c.Previous))}
+}
+
+func subscriberOf(s rasputin.Subscriber) object {
+	return object{"subscriber": s.Name, "user": s.User, "start": []byte(s.Interval.Start),
+		"end": []byte(s.Interval.End), "complete_to": s.CompleteTo, "lag_ms": s.Lag.Milliseconds()}
 }
 
 func isLost(done <-chan struct{}, why func() error, c *command) bool {

@@ -30,6 +30,7 @@ type driver struct {
 	lock     *rasputin.Lock
 	cache    *rasputin.Cache
 	position rasputin.LogPosition // It is that of the last delivery.
+	batch    rasputin.ChangeBatch // It is the last one of a subscription.
 }
 
 func main() {
