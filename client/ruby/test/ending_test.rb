@@ -77,7 +77,7 @@ module Rasputin
     end
 
     def test_another_thread_closes_a_cursor
-      cursor = @client.subscribe(prefix: "hang", after: 1)
+      cursor = @client.subscribe(prefix: "hang", after_version: 1)
       reader = hanging { cursor.to_a }
       assert_grows("ended") { cursor.close }
       assert_operator reader.value.size, :<=, 1

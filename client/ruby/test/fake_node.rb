@@ -115,19 +115,37 @@ module Rasputin
       yield({ version: request.at.nonzero? || 77 })
     end
 
-    # Each commit has a conflict, unless it is a get within a run.
+    # Each commit has a conflict, unless it has gets within a run. The key "large" must come alone.
     def txn_commit(request, call)
-      get = request.operations.first&.get or return yield({})
-      kv_get(get, call) { |found| yield({ success: true, results: [{ get: found }] }) }
+      gets = request.operations.filter_map(&:get)
+      return yield({}) if gets.empty?
+      return refuse_as_invalid(call) if gets.size > 1 && gets.any? { _1.key == "large" }
+
+      results = []
+      gets.each { |get| kv_get(get, call) { |found| results << { get: found } } }
+      yield({ success: true, results: })
+    end
+
+    def refuse_as_invalid(call)
+      @counts["refused"] += 1
+      call.run_batch(SEND_STATUS_FROM_SERVER => Struct::Status.new(3, "too large", {}))
+      raise GRPC::Core::CallError
     end
 
     def change_subscribe(request, call)
-      yield({ complete_to: request.after + 1 })
+      first = request.after + request.position.to_i + 1
+      yield({ complete_to: first, position: first.to_s })
       hang_if_told(request.start, call)
-      (request.after + 2..).each do |version|
-        yield({ complete_to: version, changes: [{ key: "k", version:, value: "v" * MIB }] })
+      (first + 1..).each do |version|
+        yield({ complete_to: version, position: version.to_s,
+                changes: [{ key: "k", version:, value: "v" * MIB }] })
         @counts["changes"] += 1
       end
+    end
+
+    def change_acknowledge(request, _call)
+      @values["position of #{request.name}"] = request.position
+      yield({})
     end
 
     def lease_grant(*) = yield({ lease_id: 5 })

@@ -10,7 +10,7 @@ module Rasputin
   # past its checks raises ClosedError.
   class StrictnessTest < Minitest::Test
     NUMBERS = %i[amount ttl id lease before claim next_offset].to_h { [_1, 1] }.freeze
-    SOUND = { cells: [], entries: [], values: 1, **NUMBERS }.freeze
+    SOUND = { cells: [], entries: [], keys: [], values: 1, **NUMBERS }.freeze
     NEEDED = { compare_and_set: { expected_absent: true }, compare: { absent: true },
                require_key: { absent: true }, delete_interval: { start: "a" },
                wait_for_change: { start: "a" } }.freeze

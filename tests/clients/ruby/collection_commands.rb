@@ -41,9 +41,11 @@ module CollectionCommands
 
   def log_read(command)
     options = command.within(:partition, :follow, :limit, :skip_trimmed, :from_offset, :from_end,
-                             :from_group, :at, :at_least_version,
+                             :from_group, :after, :at, :at_least_version,
                              from_time: :from_time_ms, max_staleness: :staleness_ms)
-    iterate(log(command).read(command[:stream], **options))
+    iterate(log(command).read(command[:stream], **options)) do |record|
+      Wire.fields(record).merge(position: record.position)
+    end
   end
 
   def log_trim(command)

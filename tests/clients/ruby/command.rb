@@ -5,7 +5,7 @@
 # One JSON object of the driver's protocol.
 class Command
   BYTES = %i[key value expected_value start end prefix delimiter stream name holder data].freeze
-  LONG = %i[version expected_version at after at_least_version lease claim].freeze
+  LONG = %i[version expected_version at after_version at_least_version lease claim].freeze
   TIMES = %i[time_ms from_time_ms from_ms to_ms].freeze
 
   def initialize(fields)

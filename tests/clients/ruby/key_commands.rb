@@ -88,13 +88,28 @@ module KeyCommands
   end
 
   def subscribe(command)
-    iterate(@client.subscribe(**command.options(:prefix, :after, :by_key, :keys_only)))
+    options = command.options(:prefix, :after, :after_version, :by_key, :keys_only, :previous,
+                              name: :subscriber)
+    iterate(@client.subscribe(**options)) { @batch = _1 }
+  end
+
+  def acknowledge(command) = @batch.acknowledge(**command.within)
+
+  def create_subscriber(command)
+    subscriber(@client.create_subscriber(command[:subscriber], **command.options(:prefix, :after)))
+  end
+
+  def list_subscribers(command) = @client.list_subscribers(**command.options).map { subscriber(_1) }
+
+  def remove_subscriber(command)
+    { found: @client.remove_subscriber(command[:subscriber], **command.options) }
   end
 
   def watch(command) = iterate(@client.watch(command[:key], **command.options))
 
   def wait_for_change(command)
-    @client.wait_for_change(command[:key], **command.options(:prefix, :after, wait: :wait_ms))
+    @client.wait_for_change(command[:key], after: command[:after]&.then { Integer(_1) },
+                                           **command.options(:prefix, wait: :wait_ms))
   end
 
   def lease_grant(command)
@@ -120,6 +135,11 @@ module KeyCommands
 
   private
 
+  def subscriber(one)
+    { subscriber: one.name, user: one.user, start: one.start, end: one.stop,
+      complete_to: one.complete_to, lag_ms: (one.lag * 1000).round }
+  end
+
   def start(operation, command, pipeline)
     public_send(operation[:op], operation.with(command, :collection, :timeout_ms), pipeline)
   rescue Rasputin::Error => e
@@ -142,9 +162,12 @@ module KeyCommands
     case step[:op]
     when "get" then reads << get(step, transaction)
     when "get_at_once" then reads.concat(get_at_once(step, transaction))
+    when "get_many"
+      keys = step[:keys].map { _1.unpack1("m0") }
+      reads.concat(transaction.get_many(keys, **step.pick(:collection)))
     when "sleep" then sleep(step[:wait_ms])
     when "scan"
-      rows = transaction.scan(**step.pick(:collection, :prefix, :limit))
+      rows = transaction.scan(**step.pick(:collection, :prefix, :limit, :reverse))
       reads << rows.map { |key, value| { key:, value: } }
     when "add" then add(step, transaction)
     when "log_append" then append(step, transaction)

@@ -3,8 +3,8 @@
 # This file collects the operations of a batch.
 
 module Rasputin
-  # The operations that {Client#batch} sends. Each method takes what that of {Client} takes, adds
-  # one operation, and returns the batch.
+  # The operations that {Client#batch} sends. Each method adds one operation, and returns the batch.
+  # It refuses the further keywords of the method of {Client}, and says which call takes them.
   class Batch
     # @api private
     attr_reader :operations
@@ -15,26 +15,28 @@ module Rasputin
     end
 
     # Adds a read, whose result is an {Entry} or nil.
-    def get(key) = add(:get, Internal::Operations.key(key))
+    def get(key, **others) = add(:get, Internal::Operations.key(key), others)
 
     # Adds a write, whose result is a {SetResult}.
-    def set(key, value, expires_in: nil, lease: nil)
-      add(:set, Internal::Operations.set(key, value, expires_in, lease))
+    def set(key, value, expires_in: nil, keep_expiry: false, **others)
+      add(:set, Internal::Operations.set(key, value, expires_in, nil, keep_expiry:), others)
     end
 
-    # Adds a write with a condition, whose result is a {CompareAndSetResult}. It takes no lease.
+    # Adds a write with a condition, whose result is a {CompareAndSetResult}.
     def compare_and_set(key, value, expected_value: nil, expected_version: nil,
-                        expected_absent: false, expires_in: nil)
+                        expected_absent: false, expires_in: nil, keep_expiry: false, **others)
       conditions = { expected_value:, expected_version:, expected_absent: }
-      add(:cas, Internal::Operations.cas(key, value, expires_in, nil, **conditions))
+      fields = Internal::Operations.cas(key, value, expires_in, nil, keep_expiry:, **conditions)
+      add(:cas, fields, others, :compare_and_set)
     end
 
     # Adds a removal, whose result is a {DeleteResult}.
-    def delete(key) = add(:delete, Internal::Operations.key(key))
+    def delete(key, **others) = add(:delete, Internal::Operations.key(key), others)
 
     private
 
-    def add(kind, fields)
+    def add(kind, fields, others, call = kind)
+      Internal::Misplaced.in_batch(call, others)
       @operations << { kind => fields }
       self
     end

@@ -4,7 +4,8 @@
 
 module Rasputin
   # Operations that run together. Gets see the state before the writes, and a key may be written
-  # once. Each method returns the branch.
+  # once. Each method returns the branch. It refuses the further keywords of the method of {Client},
+  # and says which call takes them.
   class Branch
     # @api private
     attr_reader :operations
@@ -15,24 +16,30 @@ module Rasputin
     end
 
     # Adds a read, whose result is an {Entry} or nil.
-    def get(key, collection: nil) = push(collection, :get, Internal::Operations.key(key))
+    def get(key, collection: nil, **others)
+      push(collection, :get, Internal::Operations.key(key), others)
+    end
 
     # Adds a write as {Client#set} describes it, whose result is a {SetResult}.
-    def set(key, value, collection: nil, expires_in: nil, lease: nil, keep_expiry: false)
-      push(collection, :set, Internal::Operations.set(key, value, expires_in, lease, keep_expiry:))
+    def set(key, value, collection: nil, expires_in: nil, lease: nil, keep_expiry: false, **others)
+      fields = Internal::Operations.set(key, value, expires_in, lease, keep_expiry:)
+      push(collection, :set, fields, others)
     end
 
     # Adds a removal, whose result is a {DeleteResult}.
-    def delete(key, collection: nil) = push(collection, :delete, Internal::Operations.key(key))
+    def delete(key, collection: nil, **others)
+      push(collection, :delete, Internal::Operations.key(key), others)
+    end
 
     # Adds to a number as {Client#add} describes it. The result is an {AddResult}.
-    def add(key, amount, collection: nil, expires_in: nil)
-      push(collection, :add, Internal::Adds.fields(key, amount, expires_in))
+    def add(key, amount, collection: nil, expires_in: nil, **others)
+      push(collection, :add, Internal::Adds.fields(key, amount, expires_in), others)
     end
 
     private
 
-    def push(collection, kind, fields)
+    def push(collection, kind, fields, others)
+      Internal::Misplaced.in_commit(kind, others)
       @operations << { collection: Internal::Arguments.collection(collection), kind => fields }
       self
     end

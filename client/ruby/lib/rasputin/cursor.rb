@@ -41,7 +41,7 @@ module Rasputin
     # Ends the call of {#next}, which will then begin anew.
     # @return [self]
     def rewind
-      @held&.cancel
+      @held&.close
       @held = nil
       self
     end
@@ -50,6 +50,7 @@ module Rasputin
     # @return [nil]
     def close
       @scopes.cancel
+      @latest&.close
       nil
     end
 
@@ -72,7 +73,7 @@ module Rasputin
       @held = (pass if @begun)
       yield pass.items.shift while pass.fill
     ensure
-      @begun ? pass&.suspend : pass&.cancel
+      @begun ? pass&.suspend : pass&.close
     end
 
     def begin_pass = @latest = Internal::Pass.new(@transport.scope, @scopes, &@source)

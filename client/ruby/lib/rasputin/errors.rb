@@ -41,10 +41,11 @@ module Rasputin
   # The request breaks a rule or a limit.
   class InvalidArgumentError < Error; end
 
-  # The collection does not exist, or the lease has ended. A missing key is not an error.
+  # The collection or the subscriber does not exist, or the lease has ended. A missing key is not an
+  # error.
   class NotFoundError < Error; end
 
-  # A collection of another type has the name, or the idempotency key was used before.
+  # A collection of another type or a subscriber has the name, or the idempotency key was used.
   class AlreadyExistsError < Error; end
 
   # The state does not allow the call, or a required condition of a transaction does not hold.
@@ -77,7 +78,8 @@ module Rasputin
   # No grant of the caller covers the request.
   class PermissionDeniedError < Error; end
 
-  # The history does not reach back to the version. See {Error#oldest_version}.
+  # The history does not reach back to the version, or the position belongs to another cluster,
+  # collection or history. See {Error#oldest_version}.
   class HistoryGoneError < Error; end
 
   # The offset is trimmed or lies beyond the end. See {Error#oldest_offset} and {Error#end_offset}.

@@ -130,18 +130,77 @@ module Rasputin
   #   @return [Integer, nil] the id of the lease with which the key ends
   # @!attribute [r] position
   #   @return [String, nil] which part of a stream, object or metric has changed
+  # @!method expired?
+  #   @return [Boolean] whether the key was deleted because it had expired; such a change comes soon
+  #     after the expiry, unless the key is written again before
+  # @!attribute [r] transaction
+  #   @return [Integer, nil] a number that only the changes of one transaction share, or nil for a
+  #     change that belongs to none
+  # @!attribute [r] previous
+  #   @return [Entry, nil] what the key held before; nil for a new key, and without +previous+
   class KeyChange < Value
     include TextValue
-    fields :key, :value, :version, :deleted?, :expires, :lease, :position
+    fields :key, :value, :version, :deleted?, :expires, :lease, :position, :expired?, :transaction,
+           :previous
+
+    # The last three fields may be left out.
+    def self.new(expired: false, transaction: nil, previous: nil, **) = super
   end
 
   # Some changes, or only a new mark.
   # @!attribute [r] changes
   #   @return [Array<KeyChange>] the changes, which are whole transactions unless +by_key+ is set
   # @!attribute [r] complete_to
-  #   @return [Integer] the version up to which all changes are delivered; resume after it
+  #   @return [Integer] the version up to which all changes are delivered
+  # @!attribute [r] position
+  #   @return [String] it stands for that version, and also names the cluster, the collection and
+  #     its history; save it, and resume with it as +after+
   class ChangeBatch < Value
-    fields :changes, :complete_to
+    fields :changes, :complete_to, :position
+
+    # The position may be left out.
+    def self.new(position: nil, **) = super
+
+    # @api private
+    def self.of(changes, complete_to, position, receipt)
+      allocate.fill(changes, complete_to, position, receipt)
+    end
+
+    # @api private
+    def fill(changes, complete_to, position, receipt)
+      @receipt = receipt
+      initialize(changes:, complete_to:, position:)
+    end
+
+    # Marks this batch of a named subscriber, and all before it, as processed. It returns when the
+    # cluster has stored that, and is safe to repeat.
+    # @return [nil]
+    # @raise [FailedPreconditionError] if another subscription has taken the name over
+    def acknowledge(timeout: nil)
+      unless @receipt
+        raise Internal::Failure.unmet("only a batch of a named subscriber can be acknowledged; " \
+                                      "subscribe with a name, or save the position").to_error
+      end
+      @receipt.acknowledge(timeout)
+      nil
+    end
+  end
+
+  # A subscriber whose position the cluster stores.
+  # @!attribute [r] name
+  #   @return [String] its name, which belongs to the user and the collection
+  # @!attribute [r] user
+  #   @return [String, nil] who has made it, or nil in a cluster without users
+  # @!attribute [r] start
+  #   @return [String, nil] its first key; nil without one, and for a subscriber of another user
+  # @!attribute [r] stop
+  #   @return [String, nil] the key before which it stops, or nil in the same cases
+  # @!attribute [r] complete_to
+  #   @return [Integer] the version up to which it has acknowledged every change
+  # @!attribute [r] lag
+  #   @return [Float] the age of that version in seconds
+  class Subscriber < Value
+    fields :name, :user, :start, :stop, :complete_to, :lag
   end
 
   # The end of a wait for a change.

@@ -84,8 +84,10 @@ module Rasputin
     end
 
     # Reads the records of a stream, those of each partition in their order, and goes on at another
-    # node after a failure. It begins at the oldest, unless one of the +from_+ arguments is given.
+    # node after a failure. It begins at the oldest, unless +after+ or a +from_+ argument is given.
     # @param partition [Integer, nil] reads only this partition
+    # @param after [String, Array<String>, nil] goes on behind the saved {LogRecord#position}, or at
+    #   most one for each partition; a partition without one begins at its oldest record
     # @param from_offset [Integer, nil] begins at this offset; it needs +partition+ if the stream
     #   has several
     # @param from_time [Time, nil] begins at the first record that is not older
@@ -98,10 +100,11 @@ module Rasputin
     # @yieldparam record [LogRecord]
     # @return [Cursor<LogRecord>, nil] a cursor, unless a block is given
     # @raise [OffsetOutOfRangeError] if the next offset is trimmed or lies beyond the end
-    def read(stream, partition: nil, from_offset: nil, from_time: nil, from_end: false,
+    # @raise [HistoryGoneError] if a position belongs to another cluster, stream or history
+    def read(stream, partition: nil, after: nil, from_offset: nil, from_time: nil, from_end: false,
              from_group: nil, follow: false, limit: nil, skip_trimmed: false, at: nil,
              max_staleness: nil, at_least_version: nil, timeout: nil, &block)
-      start = Internal::LogMessages.start(from_offset, from_time, from_end, from_group)
+      start = Internal::LogMessages.start(after, from_offset, from_time, from_end, from_group)
       fields = { follow: Internal::Arguments.flag(follow, "follow"),
                  limit: Internal::Arguments.number(limit, "limit"),
                  skip_trimmed: Internal::Arguments.flag(skip_trimmed, "skip_trimmed"),

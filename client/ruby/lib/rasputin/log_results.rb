@@ -21,6 +21,20 @@ module Rasputin
   class LogRecord < Value
     include TextValue
     fields :partition, :offset, :key, :value, :headers, :time, :version
+
+    # @api private
+    def self.of(history, **fields) = allocate.fill(history, fields)
+
+    # @api private
+    def fill(history, fields)
+      @history = history
+      initialize(**fields)
+    end
+
+    # Names the place behind the record, with its cluster and history. Save it, and resume a read
+    # with it as +after+.
+    # @return [String, nil] nil for the records of a {Delivery}, whose group has the position
+    def position = @history && "#{partition}-#{offset + 1}-#{@history}"
   end
 
   # The result of an append.

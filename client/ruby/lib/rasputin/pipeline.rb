@@ -45,30 +45,32 @@ module Rasputin
       unless at.nil? && max_staleness.nil? && !read_index && at_least_version.nil?
         fields.update(Internal::Operations.reading(at, max_staleness, read_index, at_least_version))
       end
-      start(:get, fields, collection, timeout)
+      start(:get, fields, collection, timeout, nil)
     end
 
     # Starts a {Client#set}.
     # @return [Future]
-    def set(key, value, collection: nil, expires_in: nil, lease: nil, quorum: false, timeout: nil)
-      fields = Internal::Operations.set(key, value, expires_in, lease)
+    def set(key, value, collection: nil, expires_in: nil, lease: nil, keep_expiry: false,
+            quorum: false, idempotency_key: nil, timeout: nil)
+      fields = Internal::Operations.set(key, value, expires_in, lease, keep_expiry:)
       fields[:durability] = Internal::Arguments.durability(quorum) if quorum
-      start(:set, fields, collection, timeout)
+      start(:set, fields, collection, timeout, idempotency_key)
     end
 
     # Starts a {Client#compare_and_set}.
     # @return [Future]
     def compare_and_set(key, value, collection: nil, expected_value: nil, expected_version: nil,
-                        expected_absent: false, expires_in: nil, lease: nil, timeout: nil)
+                        expected_absent: false, expires_in: nil, lease: nil, keep_expiry: false,
+                        idempotency_key: nil, timeout: nil)
       conditions = { expected_value:, expected_version:, expected_absent: }
-      fields = Internal::Operations.cas(key, value, expires_in, lease, **conditions)
-      start(:cas, fields, collection, timeout)
+      fields = Internal::Operations.cas(key, value, expires_in, lease, keep_expiry:, **conditions)
+      start(:cas, fields, collection, timeout, idempotency_key)
     end
 
     # Starts a {Client#delete}.
     # @return [Future]
-    def delete(key, collection: nil, timeout: nil)
-      start(:delete, Internal::Operations.key(key), collection, timeout)
+    def delete(key, collection: nil, idempotency_key: nil, timeout: nil)
+      start(:delete, Internal::Operations.key(key), collection, timeout, idempotency_key)
     end
 
     # Waits until all operations that were started before are done.
@@ -174,7 +176,8 @@ module Rasputin
 
     def log_unread = (@transport.journal.unread(@intake.unread.take) if @enlisted)
 
-    def start(kind, fields, collection, timeout)
+    def start(kind, fields, collection, timeout, name)
+      fields[:idempotency_key] = Internal::Arguments.idempotency_key(name) unless name.nil?
       fields[:collection] = Internal::Arguments.collection(collection) unless collection.nil?
       future = Future.new(@intake)
       timeout = timeout.nil? ? @timeout : @transport.timeout(timeout)

@@ -5,7 +5,8 @@
 module Rasputin
   # One run of a transaction. It sees one state of the store and its own writes, and sends those
   # only at its end. If a read raises {ConflictError}, the run is over, and the block runs again.
-  # Only its reads are thread-safe, and it cannot be used after its block.
+  # Only its reads are thread-safe, and gets that wait for each other share one round trip. It
+  # cannot be used after its block.
   class Transaction
     # @api private
     def initialize(ledger)
@@ -14,33 +15,48 @@ module Rasputin
 
     # Reads a key. The transaction commits only if the key is then unchanged.
     # @return [String, nil] the binary value, or nil if the key is absent
-    def get(key, collection: nil) = @ledger.get(name_of(collection), Internal::Arguments.key(key))
+    def get(key, collection: nil)
+      @ledger.get(name_of(collection), [Internal::Arguments.key(key)], single: true).first
+    end
+
+    # Reads several keys as {#get} does, in one round trip. The limits of a commit apply, which are
+    # 1,024 keys and 16 MiB of values, except with +read_only+.
+    # @param keys [Enumerable<String>]
+    # @return [Array<String, nil>] the value of each key, in their order
+    def get_many(keys, collection: nil)
+      keys = Internal::Arguments.list(keys, "keys").to_a.map { Internal::Arguments.key(_1) }
+      @ledger.get(name_of(collection), keys, single: false)
+    end
 
     # Reads an interval as {Client#scan} names it. The transaction commits only if no key of the
     # part that was read has come, gone or changed.
-    # @return [Hash{String => String}] the binary keys with their values, in ascending order
-    def scan(prefix: nil, start: nil, stop: nil, limit: nil, collection: nil)
+    # @return [Hash{String => String}] the binary keys with their values, in the order of the scan
+    def scan(prefix: nil, start: nil, stop: nil, limit: nil, reverse: false, collection: nil)
       @ledger.scan(name_of(collection), *Internal::Interval.of(prefix:, start:, stop:),
-                   Internal::Arguments.number(limit, "limit"))
+                   Internal::Arguments.number(limit, "limit"),
+                   Internal::Arguments.flag(reverse, "reverse"))
     end
 
     # Writes a key at the end of the transaction, as {Client#set} describes it.
     # @return [nil]
-    def set(key, value, collection: nil, expires_in: nil, lease: nil, keep_expiry: false)
+    def set(key, value, collection: nil, expires_in: nil, lease: nil, keep_expiry: false, **others)
+      Internal::Misplaced.in_commit(:set, others)
       @ledger.set(name_of(collection),
                   Internal::Operations.set(key, value, expires_in, lease, keep_expiry:))
     end
 
     # Removes a key at the end of the transaction.
     # @return [nil]
-    def delete(key, collection: nil)
+    def delete(key, collection: nil, **others)
+      Internal::Misplaced.in_commit(:delete, others)
       @ledger.write(name_of(collection), :delete, Internal::Operations.key(key))
     end
 
     # Adds to a number at the end of the transaction, as {Client#add} describes it. It does not read
     # the key, and so causes no conflict.
     # @return [nil]
-    def add(key, amount, collection: nil, expires_in: nil)
+    def add(key, amount, collection: nil, expires_in: nil, **others)
+      Internal::Misplaced.in_commit(:add, others)
       @ledger.add(name_of(collection), Internal::Adds.fields(key, amount, expires_in))
     end
 

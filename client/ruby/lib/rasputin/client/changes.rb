@@ -10,28 +10,75 @@ module Rasputin
       # Delivers every change of an interval once, ordered by version and key. The first batch is
       # empty and says where the subscription begins, and later ones may be empty too.
       # @example
-      #   client.subscribe(prefix: "user/", after: version) do |batch|
+      #   client.subscribe(prefix: "user/", after: saved_position) do |batch|
       #     batch.changes.each { |change| puts change.key }
       #   end
       # @param prefix [String, nil] see {#scan}, also for +start+ and +stop+
-      # @param after [Integer, nil] delivers the changes above this version; the default is all
-      #   from now on, and the subscription has then begun when this call returns
+      # @param after [String, nil] goes on behind the saved {ChangeBatch#position}; without this,
+      #   +after_version+ and +name+, all changes from now on count, and the subscription has then
+      #   begun when this call returns
+      # @param after_version [Integer, nil] begins above a version, such as that of a snapshot
+      # @param name [String, nil] goes on behind the stored position of a subscriber that
+      #   {#create_subscriber} has made with the same interval, and takes the name over from any
+      #   earlier subscription. Asking for a batch marks the former one as processed, so do not read
+      #   ahead, as +each_slice+ does. The mark is stored about once a second, and at the end. The
+      #   last batch comes again, unless you call {ChangeBatch#acknowledge}.
       # @param by_key [Boolean] orders only the changes of each key, and may then repeat some
       # @param keys_only [Boolean] leaves the values out
+      # @param previous [Boolean] gives each change what its key held before
       # @yieldparam batch [ChangeBatch]
       # @return [Cursor<ChangeBatch>, nil] an endless cursor, unless a block is given
-      # @raise [HistoryGoneError] if the history does not reach back so far
-      def subscribe(prefix: nil, start: nil, stop: nil, collection: nil, after: nil, by_key: false,
-                    keys_only: false, timeout: nil, &block)
-        start, stop = Internal::Interval.of(prefix:, start:, stop:)
-        fields = { collection: Internal::Arguments.collection(collection), start:, end: stop,
-                   after: Internal::Arguments.version(after, "after"),
+      # @raise [HistoryGoneError] if the history does not reach back so far, or the position belongs
+      #   to another cluster, collection or history
+      # @raise [FailedPreconditionError] if another subscription has taken the name over
+      def subscribe(prefix: nil, start: nil, stop: nil, collection: nil, after: nil,
+                    after_version: nil, name: nil, by_key: false, keys_only: false, previous: false,
+                    timeout: nil, &block)
+        from_now = Internal::Arguments.one_of({ after:, after_version:, name: }, optional: true)
+                                      .empty?
+        fields = { position: position_of(after, "of a snapshot as after_version"),
+                   **Internal::Interval.fields(collection:, prefix:, start:, stop:),
+                   after: Internal::Arguments.version(after_version, "after_version"),
+                   name: (Internal::Arguments.subscriber(name) unless name.nil?),
                    by_key: Internal::Arguments.flag(by_key, "by_key"),
-                   keys_only: Internal::Arguments.flag(keys_only, "keys_only") }
+                   keys_only: Internal::Arguments.flag(keys_only, "keys_only"),
+                   previous: Internal::Arguments.flag(previous, "previous") }
         timeout = @transport.timeout(timeout)
-        Internal::Pass.cursor(@transport, block, from_now: after.nil?) do |scope|
+        Internal::Pass.cursor(@transport, block, from_now:) do |scope|
           Internal::Subscription.new(@transport, scope, fields, timeout)
         end
+      end
+
+      # Makes a subscriber whose position the cluster stores. The collection must have a retention
+      # of its history. To begin with a copy of the keys, scan them at {Subscriber#complete_to}.
+      # @param name [String] 1 to 64 letters, digits, dots, hyphens and underscores
+      # @param prefix [String, nil] see {#scan}, also for +start+ and +stop+
+      # @param after [String, nil] it begins behind this {ChangeBatch#position}, or else now
+      # @return [Subscriber]
+      # @raise [AlreadyExistsError] if the name is in use
+      def create_subscriber(name, prefix: nil, start: nil, stop: nil, collection: nil, after: nil,
+                            timeout: nil)
+        fields = { name: Internal::Arguments.subscriber(name),
+                   **Internal::Interval.fields(collection:, prefix:, start:, stop:),
+                   position: position_of(after, "to subscribe as after_version, which gives one") }
+        response = @transport.write(Internal::Api::CHANGE[:create_subscriber], fields, timeout)
+        Internal::KeyMessages.subscriber(response.subscriber)
+      end
+
+      # Lists the caller's subscribers of a collection, or with the right +inspect+ all of them.
+      # @return [Array<Subscriber>] they are ordered by user and name
+      def list_subscribers(collection: nil, timeout: nil)
+        fields = { collection: Internal::Arguments.collection(collection) }
+        @transport.call(Internal::Api::CHANGE[:list_subscribers], fields, timeout)
+                  .subscribers.map { Internal::KeyMessages.subscriber(_1) }
+      end
+
+      # Removes a subscriber with its position.
+      # @return [Boolean] whether it existed
+      def remove_subscriber(name, collection: nil, timeout: nil)
+        fields = { collection: Internal::Arguments.collection(collection),
+                   name: Internal::Arguments.subscriber(name) }
+        @transport.write(Internal::Api::CHANGE[:remove_subscriber], fields, timeout).found
       end
 
       # Gives the present state of a key, and then each newer one that it finds. It may pass over
@@ -63,6 +110,10 @@ module Rasputin
       end
 
       private
+
+      def position_of(after, instead)
+        Internal::Arguments.position(after, instead) unless after.nil?
+      end
 
       def watched_keys(key, bounds)
         Internal::Arguments.one_of({ key:, "an interval": bounds.first })

@@ -58,8 +58,7 @@ module Rasputin
                           expected_absent: false, expires_in: nil, lease: nil, keep_expiry: false,
                           idempotency_key: nil, timeout: nil)
         conditions = { expected_value:, expected_version:, expected_absent: }
-        fields = Internal::Operations.cas(key, value, expires_in, lease, **conditions)
-        Internal::Operations.keeping_expiry(fields, keep_expiry) if keep_expiry
+        fields = Internal::Operations.cas(key, value, expires_in, lease, keep_expiry:, **conditions)
         write_key(:cas, fields, collection, idempotency_key, timeout)
       end
 
@@ -82,24 +81,33 @@ module Rasputin
         result.is_a?(Error) ? raise(result) : result.sum
       end
 
-      # Counts keys by scanning them without their values. It takes what {#scan} takes.
+      # Counts keys in the cluster, which sends none. It takes what {#scan} takes. With +limit+, it
+      # reads at most so many keys instead.
       # @return [Integer]
-      def count(**options, &block)
+      def count(limit: nil, **options, &block)
         Internal::Arguments.no_block(block)
-        scan(keys_only: true, **options).count
+        source = scan_source(limit:, **options) do |fields|
+          { **fields, reverse: nil, keys_only: !limit.nil?, count_only: limit.nil? }
+        end
+        scan = nil
+        rows = Cursor.new(@transport) { |scope| scan = source.call(scope) }.count
+        rows + scan.counted
       end
 
-      # Removes the keys of an interval, a page at a time. It needs a prefix or a bound, as {#scan}
-      # takes them. After any error some may be gone, and the call is safe to repeat.
+      # Removes the keys of an interval that were written before the call. It needs a prefix or a
+      # bound, as {#scan} takes them. Later writes survive. It is not atomic: readers see its
+      # progress, and after an error some keys may be gone. The timeout applies to each step.
       # @return [Integer] how many keys it has removed
       def delete_interval(prefix: nil, start: nil, stop: nil, collection: nil, timeout: nil, &block)
         Internal::Arguments.no_block(block)
-        if Internal::Interval.of(prefix:, start:, stop:).all?(&:empty?)
+        fields = Internal::Interval.fields(collection:, prefix:, start:, stop:)
+        bounds = fields.values_at(:start, :end)
+        if bounds.all?(&:empty?)
           Internal::Arguments.refuse("pass prefix, start or stop; to delete all keys, drop " \
                                      "their collection")
         end
-        scan(prefix:, start:, stop:, collection:, timeout:, keys_only: true, each_page: true)
-          .each_slice(Internal::Scan::PAGE_ROWS).sum { delete_page(_1, collection, timeout) }
+        timeout = @transport.timeout(timeout)
+        Internal::Interval.empty?(*bounds) ? 0 : delete_in_steps(fields, timeout)
       end
 
       # Reads keys in the order of their bytes, as they were at one moment. The timeout applies to
@@ -113,7 +121,7 @@ module Rasputin
       # @param reverse [Boolean] descends from the end of the interval; +limit+ counts from there
       # @param keys_only [Boolean] leaves the values out
       # @param snapshot [Boolean] keeps {Cursor#version} readable for ten minutes after the scan,
-      #   so that {#subscribe} can go on from it
+      #   so that {#subscribe} can take it as +after_version+
       # @param each_page [Boolean] reads each page at a moment of its own, so the cluster keeps no
       #   old values; such a scan can show a part of a transaction, as can one with +max_staleness+
       # @param page_size [Integer, nil] the most keys in one page, up to the default of 1,000
@@ -124,20 +132,10 @@ module Rasputin
       def scan(prefix: nil, start: nil, stop: nil, collection: nil, limit: nil, keys_only: false,
                snapshot: false, each_page: false, page_size: nil, at: nil, max_staleness: nil,
                read_index: false, at_least_version: nil, reverse: false, timeout: nil, &block)
-        start, stop = Internal::Interval.of(prefix:, start:, stop:)
-        reading = Internal::Operations.reading(at, max_staleness, read_index, at_least_version)
-        page_rows = Internal::Arguments.number(page_size, "page_size", 1)
-        fields = { collection: Internal::Arguments.collection(collection), start:, end: stop,
-                   keys_only: Internal::Arguments.flag(keys_only, "keys_only"),
-                   reverse: Internal::Arguments.flag(reverse, "reverse"),
-                   page_rows_max: page_rows&.clamp(..Internal::Scan::PAGE_ROWS),
-                   **Internal::Scan.moment(reading, snapshot, each_page) }
-        limit = Internal::Arguments.number(limit, "limit")
-        timeout = @transport.timeout(timeout)
-        @transport.nearest.seek if max_staleness
-        Internal::Pass.cursor(@transport, block) do |scope|
-          Internal::Scan.new(@transport, scope, fields, timeout, limit:)
-        end
+        source = scan_source(prefix:, start:, stop:, collection:, limit:, keys_only:, snapshot:,
+                             each_page:, page_size:, at:, max_staleness:, read_index:,
+                             at_least_version:, reverse:, timeout:)
+        Internal::Pass.cursor(@transport, block, &source)
       end
 
       # Sends up to 1,024 independent operations in one call. A batch is not atomic.
@@ -145,15 +143,17 @@ module Rasputin
       #   a, b = client.batch { |batch| batch.get("a").get("b") }
       # @param read_index [Boolean] see {#get}; it applies to a batch that only reads
       # @param quorum [Boolean] rules out leader-only acknowledgements
+      # @param at [Integer, nil] see {#get}; the batch may then have only gets
       # @yieldparam batch [Batch]
       # @return [Array] for each operation its result or its {Error}, which is not raised
       # @raise [Error] if no node has answered the batch
-      def batch(collection: nil, read_index: false, quorum: false, timeout: nil)
+      def batch(collection: nil, read_index: false, quorum: false, at: nil, timeout: nil)
         batch = Batch.new
         yield batch
         fields = { collection: Internal::Arguments.collection(collection),
                    consistency: Internal::Arguments.consistency(read_index),
                    durability: Internal::Arguments.durability(quorum),
+                   at: Internal::Arguments.version(at, "at"),
                    operations: Internal::Limits.batch(batch.operations) }
         Internal::BatchCall.new(@transport, fields, @transport.timeout(timeout)).run
       end
@@ -181,12 +181,39 @@ module Rasputin
 
       private
 
-      def delete_page(entries, collection, timeout)
-        results = batch(collection:, timeout:) { |all| entries.each { all.delete(_1.key) } }
-        errors = results.grep(Error)
-        raise Internal::UnreadErrors.foremost(errors) if errors.any?
+      # Returns a Proc that makes a Scan for a scope. A block may replace the fields.
+      def scan_source(limit: nil, keys_only: false, snapshot: false, each_page: false,
+                      page_size: nil, at: nil, max_staleness: nil, read_index: false,
+                      at_least_version: nil, reverse: false, timeout: nil, **keys)
+        reading = Internal::Operations.reading(at, max_staleness, read_index, at_least_version)
+        page_rows = Internal::Arguments.number(page_size, "page_size", 1)
+        fields = { keys_only: Internal::Arguments.flag(keys_only, "keys_only"),
+                   **Internal::Interval.fields(collection: nil, **keys),
+                   reverse: Internal::Arguments.flag(reverse, "reverse"),
+                   page_rows_max: page_rows&.clamp(..Internal::Scan::PAGE_ROWS),
+                   **Internal::Scan.moment(reading, snapshot, each_page) }
+        fields = yield fields if block_given?
+        limit = Internal::Arguments.number(limit, "limit")
+        timeout = @transport.timeout(timeout)
+        @transport.nearest.seek if max_staleness
+        proc { |scope| Internal::Scan.new(@transport, scope, fields, timeout, limit:) }
+      end
 
-        results.count(&:found?)
+      # The first step removes nothing, so its outcome is never unknown [L-43].
+      def delete_in_steps(fields, timeout)
+        rpc = Internal::Api::KV[:delete_interval]
+        step = @transport.write(rpc, fields, timeout, write: false)
+        deleted = step.deleted
+        until step.continuation.empty?
+          step = @transport.write(rpc, { **fields, continuation: step.continuation }, timeout)
+          deleted += step.deleted
+        end
+        deleted
+      rescue Error => e
+        raise unless step
+
+        raise e.exception("some keys may be gone, so call delete_interval again for the rest; " \
+                          "its last step has failed: #{e.message}")
       end
 
       def write_key(kind, fields, collection, idempotency_key, timeout)

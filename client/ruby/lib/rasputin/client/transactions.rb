@@ -62,7 +62,7 @@ module Rasputin
       end
 
       # Chooses a version that has whole transactions only, and keeps it readable for a while. Pass
-      # it to reads as +at+, and to {#subscribe} as +after+.
+      # it to reads as +at+, and to {#subscribe} as +after_version+.
       # @param prefix [String, nil] see {#scan}, also for +start+ and +stop+
       # @param intervals [Array<Hash>, nil] several intervals instead, each with those three
       #   keywords and +:collection+
@@ -75,17 +75,10 @@ module Rasputin
         Internal::Arguments.one_of({ intervals:, "prefix, start and stop": own.first },
                                    optional: true)
         intervals = intervals.nil? ? [own] : Internal::Arguments.list(intervals, "intervals")
-        intervals = intervals.map { |one| snapshot_interval(collection:, **one) }
+        intervals = intervals.map { |one| Internal::Interval.fields(collection:, **one) }
         fields = { intervals:, at: Internal::Arguments.version(at, "at"),
                    hold_ms: Internal::Arguments.milliseconds(hold, "hold") }
         @transport.call(Internal::Api::TXN[:snapshot], fields, timeout).version
-      end
-
-      private
-
-      def snapshot_interval(collection:, **bounds)
-        start, stop = Internal::Interval.of(**bounds)
-        { collection: Internal::Arguments.collection(collection), start:, end: stop }
       end
     end
   end

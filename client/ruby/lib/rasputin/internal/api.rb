@@ -52,11 +52,12 @@ module Rasputin
       OPERATION_ERROR = message("rasputin.kv.v1.OperationError")
       LOG_RECORD = message("rasputin.log.v1.Record")
 
-      KV = service("kv", "Kv", %i[get set cas delete scan batch pipeline])
+      KV = service("kv", "Kv", %i[get set cas delete scan delete_interval batch pipeline])
       # These calls go to the leader of their key [L-17].
       ROUTED = KV.values_at(:get, :set, :cas, :delete).freeze
       TXN = service("txn", "Txn", %i[commit snapshot await_turn])
-      CHANGE = service("change", "Change", %i[subscribe watch])
+      CHANGE = service("change", "Change", %i[subscribe watch create_subscriber acknowledge
+                                              list_subscribers remove_subscriber])
       LEASE = service("lease", "Lease", %i[grant keep_alive revoke get list])
       LOCK = service("lock", "Lock", %i[acquire])
       LOG = service("log", "Log", %i[append produce read trim describe list set_position join claim

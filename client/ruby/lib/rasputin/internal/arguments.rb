@@ -76,8 +76,25 @@ module Rasputin
       def idempotency_key(given)
         return if given.nil?
 
-        key = text(given, "idempotency_key")
+        key = Limits.at_most(text(given, "idempotency_key"), Limits::IDEMPOTENCY_KEY_BYTES,
+                             "idempotency_key")
         key.empty? ? refuse("idempotency_key is empty; give it a name, or pass nil") : key
+      end
+
+      # The API would take an empty position as "from now on" [L-44]. It refuses nil.
+      def position(given, instead)
+        if given.is_a?(Numeric)
+          refuse("after takes a position, because a number does not say which cluster gave it; " \
+                 "save positions, or pass the number #{instead}")
+        end
+        position = text(given, "after")
+        position.empty? ? refuse("after is empty; pass a saved position, or nil") : position
+      end
+
+      # The API would take an empty name as none. It refuses nil.
+      def subscriber(given)
+        name = text(given, "name")
+        name.empty? ? refuse("the name of the subscriber is empty; give it one") : name
       end
 
       # The first line is a shortcut for ordinary keys, which pipelines need.

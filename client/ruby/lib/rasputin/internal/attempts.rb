@@ -30,9 +30,10 @@ module Rasputin
       attr_accessor :failing_since
 
       # A conflict moves the deadline on to queued_deadline [L-21]. A failure leaves the place,
-      # which is one of a CommitGate.
+      # which is one of a CommitGate. With once, there is no repeat.
       def initialize(timeout, endpoints, write:, deadline: Clock.now + timeout,
-                     outlasts_overload: false, queued_deadline: deadline, place: nil)
+                     outlasts_overload: false, queued_deadline: deadline, place: nil, once: false)
+        @once = once
         @place = place
         @queued_deadline = queued_deadline
         @deadline = deadline
@@ -67,7 +68,7 @@ module Rasputin
 
       # Returns the seconds until the next attempt, or nil if there is none.
       def next_wait
-        return unless repeat?
+        return if @once || !repeat?
 
         left = self.left
         wait = Attempts.wait(@waits, @last.retry_after, left)

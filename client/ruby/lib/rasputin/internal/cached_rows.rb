@@ -31,6 +31,7 @@ module Rasputin
       end
 
       # Notes that all changes up to a version are applied, and frees what had expired by then.
+      # The change that reports an expiry may come later, and the row would count until then.
       def advance(version)
         @version = version
         return if version - @swept_to < SWEEP_STEP && @bytes <= @bytes_max

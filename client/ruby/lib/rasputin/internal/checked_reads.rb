@@ -4,8 +4,8 @@
 
 module Rasputin
   module Internal
-    # It reads the newest values, and has the cluster check that the earlier ones still hold. Each
-    # read must lie within #in_order. A scan counts as a read only after #protect.
+    # It reads the newest values, and has the cluster check that the earlier ones still hold. A scan
+    # must lie within #in_order, and counts as a read only after #protect.
     class CheckedReads
       # These limits are those of rasputin/txn/v1/txn.proto.
       INTERVAL_ROWS = 1000
@@ -17,7 +17,8 @@ module Rasputin
         @transport = transport
         @timeout = timeout
         @commits = commits
-        @lock = Mutex.new
+        @line = ReadLine.new
+        @sharing = true
         @values = {}
         @comparisons = []
         # If this is not empty, it stands for all the comparisons.
@@ -25,7 +26,7 @@ module Rasputin
         @scan = nil
       end
 
-      def in_order(&) = @lock.synchronize(&)
+      def in_order(&) = @line.take_turn(&)
 
       def check_running
         return unless @commits.conflict
@@ -36,14 +37,20 @@ module Rasputin
 
       def check_writable = nil
 
-      def get(collection, key)
-        @values.fetch([collection, key]) { |place| @values[place] = read(collection, key) }
+      # Returns a Hash with the value of each key. It yields when its turn for a call has come.
+      def get(collection, keys, single:)
+        places = keys.map { |key| [collection, key] }
+        @line.take_turn(places, -> { places.all? { @values.key?(_1) } }) do
+          yield
+          read_for_all(places.reject { @values.key?(_1) }, single)
+        end
+        places.to_h { |place| [place.last, @values.fetch(place)] }
       end
 
       # Returns rows that the block must not see before #protect.
-      def scan(collection, start, stop, limit)
+      def scan(keys, limit)
         bytes = 0
-        fields = { collection:, start:, end: stop, each_page: true }
+        fields = { **keys, each_page: true }
         cursor = Cursor.new(@transport) do |scope|
           @scan = Scan.new(@transport, scope, fields, @timeout, limit:)
         end
@@ -67,15 +74,33 @@ module Rasputin
 
       private
 
-      def read(collection, key)
-        found = if @comparisons.empty?
-                  @transport.call(Api::KV[:get], { collection:, key: }, @timeout)
-                else
-                  check([], [{ collection:, get: { key: } }]).results.first.get
-                end
+      # The gets that wait find their values afterwards. After an error, each makes its own try.
+      def read_for_all(own, single)
+        return read_first(own.first) if single && @comparisons.empty?
+
+        places = @sharing ? own | @line.wanted.reject { @values.key?(_1) } : own
+        read(places)
+      rescue InvalidArgumentError
+        raise unless places && places.size > own.size
+
+        @sharing = false # Each get may keep within the limits of a commit by itself.
+        read(own)
+      end
+
+      def read_first(place)
+        collection, key = place
+        note(place, @transport.call(Api::KV[:get], { collection:, key: }, @timeout))
+      end
+
+      def read(places)
+        results = check([], places.map { |collection, key| { collection:, get: { key: } } }).results
+        places.zip(results.to_a) { |place, result| note(place, result.get) }
+      end
+
+      def note(place, found)
         expected = found.found ? { version: found.version } : { absent: true }
-        @comparisons << { collection:, key:, **expected }
-        found.value.freeze if found.found
+        @comparisons << { collection: place[0], key: place[1], **expected }
+        @values[place] = (found.value.freeze if found.found)
       end
 
       def check(further, operations)

@@ -8,7 +8,7 @@ module Rasputin
     # the user's own time is not silence, and gRPC's flow control bounds what comes ahead.
     class Feed
       # Other refusals may concern only the old stream, whose credentials have since been renewed.
-      FINAL_CODES = %i[out_of_range not_found invalid_argument].freeze
+      FINAL_CODES = %i[out_of_range not_found invalid_argument failed_precondition].freeze
       # The readers of a failed node spread their return over this time.
       RETURN_PAUSE = 0.01..0.1
 

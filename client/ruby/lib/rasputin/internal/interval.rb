@@ -17,6 +17,12 @@ module Rasputin
         [[prefix, start].max, [end_of_prefix(prefix), stop].reject(&:empty?).min || "".b]
       end
 
+      # Returns the fields that name an interval in a request.
+      def fields(collection:, **bounds)
+        start, stop = of(**bounds)
+        { collection: Arguments.collection(collection), start:, end: stop }
+      end
+
       def end_of_prefix(prefix)
         last = prefix.bytesize - 1
         last -= 1 while last >= 0 && prefix.getbyte(last) == 0xff

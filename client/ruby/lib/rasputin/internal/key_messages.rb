@@ -79,11 +79,21 @@ module Rasputin
       end
 
       def change(change, keys_only)
+        key = change.key
         deleted = change.deleted
         position = change.position
-        KeyChange.new(key: change.key, value: (change.value unless deleted || keys_only), deleted:,
+        previous = change.previous
+        KeyChange.new(key:, value: (change.value unless deleted || keys_only), deleted:,
                       version: change.version, expires: change.expires.nonzero?,
-                      lease: change.lease_id.nonzero?, position: (position unless position.empty?))
+                      lease: change.lease_id.nonzero?, position: (position unless position.empty?),
+                      expired: change.expired, transaction: change.transaction.nonzero?,
+                      previous: previous && entry(previous.to_h, key, keys_only))
+      end
+
+      def subscriber(message)
+        user, start, stop = %w[user start end].map { message[_1] unless message[_1].empty? }
+        Subscriber.new(name: message.name, user:, start:, stop:, complete_to: message.complete_to,
+                       lag: message.lag_ms / 1000.0)
       end
     end
   end

@@ -20,19 +20,25 @@ module Rasputin
 
       def finish = @ended = true
 
-      def get(collection, key)
-        reading do
-          write = @writes[[collection, key]]
-          next write.dig(:set, :value) if write && !write[:add]
+      # Returns the value of each key. With single, there is one, which may take a plain Get.
+      def get(collection, keys, single:)
+        check_open
+        writes = keys.map { |key| @writes[[collection, key]] }
+        needed = keys.reject.with_index { |_, at| writes[at] && !writes[at][:add] }
+        stored = @reads.get(collection, needed.uniq, single:) { check_open }
+        keys.zip(writes).map do |key, write|
+          next stored[key] unless write
 
-          value = @reads.get(collection, key)
-          write ? Adds.value_after(value, write[:add]) : value
+          write[:add] ? Adds.value_after(stored[key], write[:add]) : write.dig(:set, :value)
         end
       end
 
-      def scan(collection, start, stop, limit)
-        reading do
-          Interval.empty?(start, stop) || limit&.zero? ? {} : rows(collection, start, stop, limit)
+      def scan(collection, start, stop, limit, reverse)
+        @reads.in_order do
+          check_open
+          next {} if Interval.empty?(start, stop) || limit&.zero?
+
+          rows(collection, start, stop, limit, reverse)
         end
       end
 
@@ -80,13 +86,6 @@ module Rasputin
         nil
       end
 
-      def reading
-        @reads.in_order do
-          check_open
-          yield
-        end
-      end
-
       # Returns the set that keeps the expiry which an earlier write has left [L-34].
       def after(earlier, fields)
         case earlier
@@ -97,16 +96,20 @@ module Rasputin
         end
       end
 
-      def rows(collection, start, stop, limit)
+      def rows(collection, start, stop, limit, reverse)
         own = own_writes(collection, start, stop)
-        seen = @reads.scan(collection, start, stop, limit && (limit + own.values.count(nil)))
+        seen = @reads.scan({ collection:, start:, end: stop, reverse: },
+                           limit && (limit + own.values.count(nil)))
         stored = seen.to_h { |entry| [entry.key, entry.value] }
         rows = stored.merge(own).compact.sort
+        # A comparison lists its rows in ascending order.
+        [rows, seen].each(&:reverse!) if reverse
         if limit && rows.size >= limit
           # What lies behind the last row has no effect on the result, and may change.
           rows = rows.first(limit)
-          seen = seen.take_while { |entry| entry.key <= rows.last.first }
-          stop = Interval.after(rows.last.first)
+          last = rows.last.first
+          reverse ? start = last : stop = Interval.after(last)
+          seen = seen.select { |entry| reverse ? entry.key >= last : entry.key <= last }
         end
         @reads.protect(collection, start, stop, seen)
         rows.to_h { |key, row| [key, row.is_a?(Hash) ? Adds.value_after(stored[key], row) : row] }

@@ -10,6 +10,7 @@ module Rasputin
       VALUE_BYTES = 4 << 20
       REQUEST_BYTES = 16 << 20
       BATCH_OPERATIONS = 1024
+      IDEMPOTENCY_KEY_BYTES = 256
 
       module_function
 

@@ -41,13 +41,20 @@ module Rasputin
         [record[:key], record[:value], headers].compact.sum(&:bytesize)
       end
 
-      def start(offset, time, from_end, group)
-        start = Arguments.one_of({ from_offset: Arguments.number(offset, "from_offset"),
+      def start(after, offset, time, from_end, group)
+        start = Arguments.one_of({ after: (positions(after) unless after.nil?),
+                                   from_offset: Arguments.number(offset, "from_offset"),
                                    from_time: Arguments.time(time, "from_time", 0),
                                    from_end: Arguments.flag(from_end, "from_end"),
                                    from_group: Arguments.optional_text(group, "from_group") },
                                  optional: true)
-        start.transform_keys(from_time: :from_time_ms)
+        start.transform_keys(after: :positions, from_time: :from_time_ms)
+      end
+
+      def positions(given)
+        all = given.is_a?(Array) ? given : [given]
+        Arguments.refuse("after has no position; pass one, or nil") if all.empty?
+        all.map { Arguments.position(_1, "as from_offset") }
       end
 
       def appended(response, partition)
@@ -56,14 +63,14 @@ module Rasputin
                          version: response.version.nonzero?)
       end
 
-      def records_of(batch, partition)
+      def records_of(batch, partition, history = nil)
         time = Clock.time_at(batch.time_ms)
         version = batch.version
         batch.records.map.with_index(batch.first_offset) do |record, offset|
           key = record.key
           headers = record.headers.map { |header| [header.name.freeze, header.value.freeze].freeze }
-          LogRecord.new(partition:, offset:, key: (key unless key.empty?), value: record.value,
-                        headers:, time:, version:)
+          LogRecord.of(history, partition:, offset:, key: (key unless key.empty?),
+                                value: record.value, headers:, time:, version:)
         end
       end
 

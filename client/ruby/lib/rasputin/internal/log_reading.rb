@@ -14,7 +14,7 @@ module Rasputin
         @start = start
         @left = fields[:limit] || Float::INFINITY
         @places = nil
-        @history = ""
+        @history = nil
       end
 
       def fetch
@@ -52,7 +52,7 @@ module Rasputin
       def take(response, partition)
         place = @places.fetch(partition)
         bound = place.next_offset + room(place)
-        records = response.batches.to_a.flat_map { LogMessages.records_of(_1, partition) }
+        records = response.batches.to_a.flat_map { LogMessages.records_of(_1, partition, @history) }
         reached = response.next_offset.clamp(place.next_offset, bound)
         @left -= reached - place.next_offset
         place.next_offset = reached

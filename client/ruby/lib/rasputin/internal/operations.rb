@@ -33,13 +33,14 @@ module Rasputin
         Arguments.refuse("keep_expiry keeps the key's own lease; leave out lease")
       end
 
-      def cas(key, value, expires_in, lease, expected_value:, expected_version:, expected_absent:)
+      def cas(key, value, expires_in, lease, keep_expiry:, expected_value:, expected_version:,
+              expected_absent:)
         conditions = {
           expected_value: Arguments.optional_value(expected_value, "expected_value"),
           expected_version: Arguments.version(expected_version, "expected_version"),
           expected_absent: Arguments.flag(expected_absent, "expected_absent")
         }
-        set(key, value, expires_in, lease).update(Arguments.one_of(conditions))
+        set(key, value, expires_in, lease, keep_expiry:).update(Arguments.one_of(conditions))
       end
 
       def comparison(key, collection, value:, version:, absent:, present:)

@@ -57,6 +57,12 @@ module Rasputin
         @cursor_scope.remove(self)
       end
 
+      # Also lets a named subscriber store its mark, which waits for a node [L-45].
+      def close
+        cancel
+        @source.close if @source.is_a?(Subscription) && @process == ThisProcess.mark
+      end
+
       private
 
       def fetch

@@ -22,6 +22,9 @@ module Rasputin
         reading.merge(own)
       end
 
+      # It is the sum of the counts that the responses to count_only have had.
+      attr_reader :counted
+
       def initialize(transport, scope, fields, timeout, limit:)
         @transport = transport
         @scope = scope
@@ -31,6 +34,7 @@ module Rasputin
         @rest = fields.slice(:start, :end)
         @moving = fields[:reverse] ? :end : :start
         @left = limit
+        @counted = 0
         @ended = limit&.zero? || Interval.empty?(*@rest.values)
         @call = @connection = @covered = @read_version = nil
       end
@@ -112,6 +116,7 @@ module Rasputin
         @covered = @covered ? [] : [response.covered&.start, response.covered&.end]
         rows = (response.to_h[:rows] || []).map { KeyMessages.entry(_1, _1[:key], keys_only) }
         rows.empty? ? pass(response.resume_key) : move_behind(rows.last.key)
+        @counted += response.count
         @left &&= @left - rows.size
         @ended ||= !response.more || @left&.zero? || Interval.empty?(*@rest.values)
         rows

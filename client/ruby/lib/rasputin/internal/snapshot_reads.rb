@@ -28,15 +28,15 @@ module Rasputin
                             "read_only").to_error
       end
 
-      def get(collection, key)
-        prepare(collection)
-        found = @transport.call(Api::KV[:get], { collection:, key:, at: @version }, @timeout)
-        found.value.freeze if found.found
+      def get(collection, keys, single:)
+        return keys.to_h { |key| [key, get_one(collection, key)] } if single
+
+        keys.each_slice(Limits::BATCH_OPERATIONS).flat_map { get_batch(collection, _1) }.to_h
       end
 
-      def scan(collection, start, stop, limit)
-        prepare(collection)
-        fields = { collection:, start:, end: stop, at: @version }
+      def scan(keys, limit)
+        prepare(keys[:collection])
+        fields = { **keys, at: @version }
         cursor = Cursor.new(@transport) { Scan.new(@transport, _1, fields, @timeout, limit:) }
         cursor.map { |entry| entry.tap { hold } }
       end
@@ -44,6 +44,23 @@ module Rasputin
       def protect(*) = nil
 
       private
+
+      def get_one(collection, key)
+        prepare(collection)
+        value_of(@transport.call(Api::KV[:get], { collection:, key:, at: @version }, @timeout))
+      end
+
+      # It does not repeat for single errors, because what does not fit into the answer never will.
+      def get_batch(collection, keys)
+        prepare(collection)
+        fields = { collection:, at: @version, operations: keys.map { { get: { key: _1 } } } }
+        results = @transport.call(Api::KV[:batch], fields, @timeout).results.to_a
+        keys.zip(results).map do |key, result|
+          [key, result&.get ? value_of(result.get) : get_one(collection, key)]
+        end
+      end
+
+      def value_of(found) = (found.value.freeze if found.found)
 
       def prepare(collection)
         return hold if @collections.include?(collection)

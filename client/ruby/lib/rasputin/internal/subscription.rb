@@ -8,41 +8,58 @@ module Rasputin
     class Subscription
       def initialize(transport, scope, fields, timeout)
         @feed = Feed.new(transport, scope, Api::CHANGE[:subscribe], timeout)
+        @scope = scope
         @fields = fields
         @mark = fields[:after] || 0
+        @position = fields[:position]
         @held = []
-        @history = ""
+        @receipts = (Receipts.new(transport, fields, timeout) if fields[:name])
       end
 
       def fetch
+        mark_processed if @receipts
         first = false
         response = @feed.read do
           first = true
           @held = []
-          { **@fields, after: @mark, history: @history }
+          @position ? { **@fields, after: nil, position: @position } : @fields
         end
-        @history = response.history unless response.history.empty?
-        changes = response.changes.map { |change| KeyMessages.change(change, @fields[:keys_only]) }
-        batches = take(changes, response.complete_to, response.partial)
+        refuse_older_node if response.position.empty?
+        @held.concat(response.changes.map { KeyMessages.change(_1, @fields[:keys_only]) })
+        batches = take(response)
         @feed.served unless first || batches.empty?
         batches
       end
+
+      # Follows the end of the scope.
+      def close = @receipts&.close
 
       def cancel = @feed.drop
 
       private
 
-      # In a partial response, the changes above the mark wait for the rest of their version.
-      def take(changes, complete_to, partial)
-        @held.concat(changes)
-        return [] if partial && complete_to <= @mark
+      def mark_processed
+        @receipts.mark_processed(@scope)
+      rescue Error
+        @feed.drop
+        raise
+      end
 
-        mark = [@mark, complete_to].max
-        ready, held = @held.partition { |change| !partial || change.version <= mark }
-        batch = ChangeBatch.new(changes: ready, complete_to: mark)
-        @held = held
-        @mark = mark
-        [batch]
+      def refuse_older_node
+        @feed.drop
+        raise Failure.unmet("#{Failure::UPGRADE_ADVICE}: a node gives a subscription no " \
+                            "positions").to_error
+      end
+
+      # In a partial response, the changes above the mark wait for the rest of their version.
+      def take(response)
+        partial = response.partial
+        return [] if partial && response.complete_to <= @mark
+
+        @mark = [@mark, response.complete_to].max
+        @position = response.position
+        ready, @held = @held.partition { |change| !partial || change.version <= @mark }
+        [ChangeBatch.of(ready, @mark, @position, @receipts&.issue(@position))]
       end
     end
   end
