@@ -86,7 +86,7 @@ class SubscribersTest(unittest.TestCase):
         self.assertEqual((one["name"], one["start"], one["end"]), ("mailer", "a", "m"))
         self.cli("subscriber remove mailer")
         self.cli("subscriber remove mailer", 1)
-        self.assertIn("mailer", self.cli("subscribe a m --name mailer --at-most-once", 1))
+        self.assertIn("mailer", self.cli("subscribe a m --name mailer --at-most-once", 4))
 
     def test_a_name_goes_on_however_its_command_has_ended(self):
         self.cli("subscriber create mailer")
