@@ -95,7 +95,8 @@ class KeyRangesTest(Test):
     def test_a_continuation_fits_nothing_else(self):
         self.start(keys=10)
         token = self.caller.ok(DELETE, prefix=b"k/").continuation
-        self.cluster.call("CollectionService/CreateCollection", name="other")
+        self.cluster.call("CollectionService/CreateCollection", name="other",
+                          type="COLLECTION_TYPE_KV")
         self.cluster.call("CollectionService/CreateCollection", name="events",
                           type="COLLECTION_TYPE_LOG")
         for code, text, fields in (
@@ -105,7 +106,7 @@ class KeyRangesTest(Test):
                 ("INVALID_ARGUMENT", "another interval", dict(prefix=b"k", continuation=token)),
                 ("OUT_OF_RANGE", "another collection",
                  dict(collection="other", prefix=b"k/", continuation=token)),
-                ("FAILED_PRECONDITION", "log", dict(collection="events", prefix=b"k/")),
+                ("INVALID_ARGUMENT", "of type log", dict(collection="events", prefix=b"k/")),
                 ("NOT_FOUND", "", dict(collection="absent", prefix=b"k/"))):
             with self.subTest(text, code=code):
                 self.refused(code, text, DELETE, **fields)
