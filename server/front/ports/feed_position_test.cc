@@ -18,7 +18,7 @@ constexpr char kSavedPosition[] = "AQcCwIQ9rAIEv4Q9BZbmVXk";
 
 TEST(FeedPosition, ASavedTextKeepsItsMeaning) {
   const FeedPosition position = FeedPosition::Parse(kSavedPosition).value();
-  EXPECT_EQ(position.history.ToString(), "7/2/1000000/300/4/0");
+  EXPECT_EQ(position.history.ToString(), "7.2.1000000.300.4.0");
   EXPECT_EQ(position.origin, 999'999u);
   EXPECT_EQ(position.claim, 5u);
   EXPECT_EQ(position.ToString(), kSavedPosition);
@@ -51,9 +51,10 @@ TEST(FeedPosition, AnyCutOrChangedLetterIsRefused) {
 }
 
 TEST(HistoryName, HasTwoThreeOrSixNumbers) {
-  for (const char* text : {"", "7/2", "7/2/9", "7/2/0/3/4/5"})
+  for (const char* text : {"", "7/2", "7/2/9", "7.2.0.3.4.5"})
     EXPECT_EQ(HistoryName::Parse(text).value().ToString(), text);
-  for (const char* text : {"7", "0/2", "7/2/", "7/2/9/3", "7/2/9/3/4", "7/2/9/3/4/5/6", "7/x"})
+  for (const char* text :
+       {"7", "0/2", "7/2/", "7/2/9/3", "7.2", "7.2.9", "7.2.9.3.4", "7.2.9.3.4.5.6", "7/x"})
     EXPECT_TRUE(absl::IsInvalidArgument(HistoryName::Parse(text).status())) << text;
 }
 
