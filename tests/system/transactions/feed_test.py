@@ -6,6 +6,7 @@ import os
 import pathlib
 import shutil
 import signal
+import statistics
 import tempfile
 import unittest
 
@@ -23,7 +24,8 @@ HOUR_MS = 3_600_000
 
 def start_cluster(enter):
     folder = enter(tempfile.TemporaryDirectory(dir=os.environ.get("TEST_TMPDIR")))
-    return enter(Cluster(bin_folder(), folder, [*nodes.FLAGS, "--lease-duration-ms=1000"]))
+    flags = [*nodes.FLAGS, "--lease-duration-ms=1000", "--change-ring-bytes=65536"]
+    return enter(Cluster(bin_folder(), folder, flags))
 
 
 def create(cluster, name, kind="KV", **options):
@@ -124,6 +126,14 @@ class OneCluster(FeedCase):
         self.cluster.restart(ALL)
         self.assertEqual(self.follow(1, position=start, previous=True).take(5), changes)
 
+    def test_expiries_come_within_about_a_second(self):
+        follower, delays = self.follow(previous=True), []
+        for _ in range(6):
+            self.set(b"brief", expires_after_ms=50)
+            expiry = follower.take(2)[-1]
+            delays.append((expiry.version - expiry.previous.expires) // MILLISECOND)
+        self.assertLess(statistics.median(delays), 2500, delays)
+
     def test_a_key_that_expires_while_nobody_follows_is_delivered_later(self):
         follower = self.follow()
         self.set(b"brief", expires_after_ms=1500)
@@ -192,11 +202,12 @@ class OneCluster(FeedCase):
                       operations=sets(*(b"k%05d" % (first + i) for i in range(1000))))
         position = self.call(SUBSCRIBE).position
         self.set(b"k20000")
-        self.set(b"k20000+")
+        self.set(b"k20000+", bytes(100_000))  # The replayed log would otherwise refill the ring.
         self.cluster.restart(ALL)
         changes = self.follow(position=position).take(2)
         self.assertEqual([one.key for one in changes], [b"k20000", b"k20000+"])
-        steps = sum(self.cluster.metric(node, "rasputin_change_search_steps_total") for node in ALL)
+        steps = until(lambda: sum(self.cluster.metric(node, "rasputin_change_search_steps_total")
+                                  for node in ALL), "a search")
         self.assertLess(steps, 10_000)
 
     def test_a_name_goes_on_behind_what_was_acknowledged_and_fences_its_former_stream(self):
