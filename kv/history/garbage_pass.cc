@@ -143,7 +143,6 @@ bool IsSweepDue(const RangeScope& scope, uint64_t clock) {
   if (row.ended_before() != 0 && row.ended_until() <= floor) return true;
   if (!row.holds().empty() && !scope.window->IsOpen(floor)) return true;
   if (row.history_until() != 0 && row.history_until() <= horizon) return true;
-  if (state->expiries.has_value() && state->expiries->HasExpiredAt(clock)) return true;
   return IsHistoryDue(*state, horizon, floor) || IsDataDue(scope, floor);
 }
 
@@ -168,6 +167,11 @@ bool SizeExpiryQueue(const RangeScope& scope, uint64_t bytes_max) {
   state->expiries->BeginFill();  // No pass has to look for rows that do not exist.
   state->expiries->EndFill();
   return false;
+}
+
+bool IsExpiryDue(const RangeScope& scope, uint64_t clock) {
+  const ExpiryQueue& queue = StateOf(scope)->expiries.value();
+  return queue.HasExpiredAt(clock) || !queue.IsCompleteAt(clock);
 }
 
 GarbagePass::Slice GarbagePass::TakeExpired(const RangeScope& scope, uint64_t clock) {

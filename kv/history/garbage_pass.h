@@ -34,6 +34,8 @@ bool WantsExpiryQueue(const RangeScope& scope);
 // Gives the range such a queue of this size, or with 0 takes it away. Returns whether it has one
 // now, and also rows that expire.
 bool SizeExpiryQueue(const RangeScope& scope, uint64_t bytes_max);
+// Returns whether that queue, which must exist, has an expired row or has run out.
+bool IsExpiryDue(const RangeScope& scope, uint64_t clock);
 
 class GarbagePass {
  public:

@@ -43,7 +43,7 @@ TEST(HistoryStart, SurvivesSplitsAndMergesOfEmptyWindows) {
   left.SetStart(1, {Cause::kNewCluster, kStart}, &batch);
   right.SetStart(2, {Cause::kRecovered, kStart + 1}, &batch);
   left.Merge({/*range_id=*/1}, right, kStart + 1, &batch);
-  left.Split(3, &batch);
+  left.Split(3, /*floor=*/0, &batch);
   right.Merge({/*range_id=*/2}, Window(), kStart + 2, &batch);
   ASSERT_TRUE(batch.Commit().ok());
   for (const uint64_t range : {1, 2, 3}) {

@@ -32,6 +32,8 @@ constexpr uint64_t kStepsPerStepWritten = 5;
 constexpr uint64_t kSliceGrowthMax = 32;
 // The queues of all ranges share this memory, which holds about 300,000 keys [T-123].
 constexpr uint64_t kExpiryQueuesBytes = 32 << 20;
+// An idle store takes two turns a second, each of which then looks.
+constexpr consensus::Duration kExpiryInterval = milliseconds(400);
 
 }  // namespace
 
@@ -69,10 +71,13 @@ Sweeper::Sweeper(const StoreOptions* options, const kv::Engine* engine, ReplicaT
       replicas_(replicas),
       intake_(intake),
       looked_at_(now.boot),
+      queues_looked_at_(now.boot),
       sliced_at_(now.boot) {}
 
 void Sweeper::Run(const ClockReading& now) {
   if (found_.has_value()) EndSlice(now);
+  if (now.boot >= queues_looked_at_ + std::min(kExpiryInterval, options_->sweep_interval))
+    LookAtQueues(now);
   if (now.boot >= looked_at_ + options_->sweep_interval) Look(now);
   if (now.boot < NextDeadline()) return;
   BeginSlice(now);
@@ -88,20 +93,30 @@ Instant Sweeper::NextDeadline() const {
   return has_work ? sliced_at_ + kSliceInterval : Instant::max();
 }
 
-void Sweeper::Look(const ClockReading& now) {
+void Sweeper::LookAtQueues(const ClockReading& now) {
   clock_ = replicas_->context().versions->Now();
-  const uint64_t queue_bytes =
-      kExpiryQueuesBytes / std::max<uint64_t>(std::exchange(queues_, 0), 1);
+  const uint64_t bytes = kExpiryQueuesBytes / std::max<uint64_t>(std::exchange(queues_, 0), 1);
+  for (const auto& [range, replica] : replicas_->all()) {
+    const kv::RangeScope& scope = replica->scope();
+    if (scope.window->empty()) continue;
+    const bool wanted = kv::WantsExpiryQueue(scope) && replicas_->Leads(range);
+    if (!kv::SizeExpiryQueue(scope, wanted ? bytes : 0)) continue;
+    ++queues_;
+    if (kv::IsExpiryDue(scope, clock_) && known_.insert(range).second) due_.push_back(range);
+  }
+  queues_looked_at_ = now.boot;
+}
+
+void Sweeper::Look(const ClockReading& now) {
+  const uint64_t clock = replicas_->context().versions->Now();
   uint64_t steps_written = 0;
   for (const auto& [range, replica] : replicas_->all()) {
     const kv::RangeScope& scope = replica->scope();
     if (scope.window->empty()) continue;
     const uint64_t steps = kv::TakeStepsWritten(scope);
-    const bool queues = replicas_->Leads(range) && kv::WantsExpiryQueue(scope);
-    queues_ += kv::SizeExpiryQueue(scope, queues ? queue_bytes : 0);
     if (!replicas_->Leads(range)) continue;
     steps_written += steps;
-    const bool is_due = kv::IsSweepDue(scope, clock_) || !FirstClose(now, *replica).empty();
+    const bool is_due = kv::IsSweepDue(scope, clock) || !FirstClose(now, *replica).empty();
     if (is_due && known_.insert(range).second) due_.push_back(range);
   }
   steps_written_per_ms_ =

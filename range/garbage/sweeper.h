@@ -51,6 +51,8 @@ class Sweeper {
 
   class SliceJob;
 
+  // Gives queues of expiries to the ranges with subscribers, and finds those that are due [T-123].
+  void LookAtQueues(const ClockReading& now);
   void Look(const ClockReading& now);
   // Returns the body of the close that begins a sweep. It is empty unless holds must yield [T-62].
   absl::Cord FirstClose(const ClockReading& now, const Replica& replica) const;
@@ -75,7 +77,8 @@ class Sweeper {
   std::optional<kv::GarbagePass::Search> found_;  // The result of its job.
   std::set<RangeId> known_;                       // The ranges of `due_` and `sweeps_`.
   consensus::Instant looked_at_;
-  uint64_t clock_ = 0;   // The time of the last look, as a version.
+  consensus::Instant queues_looked_at_;
+  uint64_t clock_ = 0;   // The time of that look, as a version.
   uint64_t queues_ = 0;  // This many ranges needed memory for their expiries then.
   consensus::Instant sliced_at_;
   uint64_t steps_written_per_ms_ = 0;
