@@ -170,8 +170,7 @@ class Bench : private ChangeSink {
   // read.
   int DeleteExpired(Range& range, uint64_t queue_bytes) {
     const uint64_t clock = now;
-    SizeExpiryQueue(Scope(range), queue_bytes);
-    if (!IsSweepDue(Scope(range), clock)) return 0;
+    if (!SizeExpiryQueue(Scope(range), queue_bytes) || !IsExpiryDue(Scope(range), clock)) return 0;
     Close(range, {});
     GarbagePass pass;
     for (int slices = 0;;) {
