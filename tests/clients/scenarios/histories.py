@@ -15,9 +15,8 @@ FOREIGN = "1/2"
 
 def refusal(s, reason, op, **fields):
     """Returns the error of an iterator that must fail before its first item."""
-    items, failed = s.drain_to_error(op, **fields)
-    same(items, [])
-    return s.check_refused(reason, failed)
+    opened = s.driver.ask(op, **fields)
+    return s.check_refused(reason, opened if opened.error else s.call("next", count=1))
 
 
 @scenario
