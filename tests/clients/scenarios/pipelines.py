@@ -25,6 +25,21 @@ def refuse_all(reason):
     return fault
 
 
+def forward_together(total):
+    """A library may send a thousand tiny messages. The proxy would wait for the sync of each."""
+    held, seen = {}, []
+
+    def fault(call):
+        requests = held.setdefault(call.ended, [])
+        requests.append(call.request)
+        seen.extend(call.request.operations)
+        if len(seen) >= total or sum(len(one.operations) for one in requests) >= 256:
+            together = copy.copy(call)
+            together.requests = held.pop(call.ended)
+            yield from together.forward()
+    return fault
+
+
 def backwards(call):
     results = [result for response in call.forward() for result in response.results]
     for result in reversed(results):
@@ -45,6 +60,7 @@ def a_pipeline_gives_each_operation_its_result(s):
 
 @scenario
 def a_pipeline_sends_batches_within_its_window(s):
+    s.always("Kv/Pipeline", forward_together(5000))
     check_created(s, 5000)
     messages = [request.operations for request in s.requests("Kv/Pipeline")]
     assert max(map(len, messages)) <= 256, max(map(len, messages))
