@@ -14,7 +14,7 @@ import time
 import traceback
 
 from tests.clients import (backlog, bench, contention, costs, install, kills, matrix, recipes,
-                           servers)
+                           servers, timings)
 from tests.clients.languages import NAMES, ROOT, Language, StepFailed, ToolMissing, run
 from tests.clients.memory import Memory
 
@@ -22,7 +22,9 @@ _JOBS = int(os.environ.get("RASPUTIN_JOBS") or len(os.sched_getaffinity(0)))
 # All drivers of a run without --long play at the same time, since scenarios mostly wait.
 _DRIVERS_AT_ONCE = 8
 _STEPS = ("lint", "unit", "scenarios", "variants", "install", "recipes", "contention", "backlog",
-          "kills", "bench")
+          "timings", "kills", "bench")
+# These only measure, and run on request.
+_MEASURING_STEPS = ("timings", "bench")
 _USUAL_STEPS = ("lint", "unit", "scenarios", "install", "recipes")
 # These need all drivers, or the optimised libraries.
 _LONG_STEPS = ("kills", "bench")
@@ -232,6 +234,9 @@ class Suite:
             if "backlog" in self._steps:
                 self._add("workers through a backlog, an outage, a hang and a poison record",
                           lambda: backlog.run(self._contestants(ready)), costs.of_process)
+            if "timings" in self._steps:
+                self._add("timings", lambda: timings.run(self._contestants(ready),
+                                                         self._options.rounds), costs.of_process)
             if "kills" in self._steps:
                 self._add("kills", lambda: self._kills(ready), costs.of_process)
         if ready and "bench" in self._steps:
@@ -242,7 +247,7 @@ def _parse():
     parser = argparse.ArgumentParser(prog="client/test.sh", description=__doc__, allow_abbrev=False)
     parser.add_argument("languages", nargs="*", metavar="LANGUAGE", help=", ".join(NAMES))
     parser.add_argument("--long", action="store_true",
-                        help="adds all drivers, all installs, and all steps but bench")
+                        help="adds all drivers, all installs, and all steps but timings and bench")
     parser.add_argument("--fresh", action="store_true", help="repeats steps that have passed")
     parser.add_argument("--steps", help=f"{','.join(_STEPS)}; the last two imply --long")
     parser.add_argument("--only", default="", metavar="REGEX", help="chooses scenarios or files")
@@ -250,11 +255,11 @@ def _parse():
     parser.add_argument("--matrix", action="store_true", help="prints each scenario's outcomes")
     parser.add_argument("--kills", type=int,
                         help="of the steps kills (default: 4) and recipes (6, or 30 with --long)")
-    parser.add_argument("--rounds", type=int, default=3, help="of the benchmark (default: 3)")
+    parser.add_argument("--rounds", type=int, default=3, help="of timings and bench (default: 3)")
     parser.add_argument("--seconds", type=int, default=3, help="of each measurement (default: 3)")
     parser.add_argument("--events", type=pathlib.Path, help="also writes the results to this file")
     options = parser.parse_args()
-    usual = set(_STEPS) - {"bench"} if options.long else set(_USUAL_STEPS)
+    usual = set(_STEPS) - set(_MEASURING_STEPS) if options.long else set(_USUAL_STEPS)
     options.steps = set(options.steps.split(",")) if options.steps else usual
     for chosen, known in ((options.languages, NAMES), (options.steps, _STEPS)):
         if unknown := set(chosen) - set(known):
@@ -282,7 +287,8 @@ def main():
         if line.startswith("skipped"):
             print(line)
     if not options.long:
-        parts = [*(f"the step {step}" for step in _STEPS[:-1] if step not in options.steps),
+        parts = [*(f"the step {step}" for step in _STEPS
+                   if step not in (*options.steps, *_MEASURING_STEPS)),
                  "the installs from clones, git URLs and tags", *sorted(suite.left_out)]
         print(f"left out: {'; '.join(parts)} (client/test.sh --long runs them)")
     passed, failed = (_count(suite.lines, word) for word in ("passed", "failed"))
