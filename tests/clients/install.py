@@ -22,6 +22,17 @@ _IMPORTS = re.compile(r"^import \(.*?^\)|^(import|from|package|require|#include|
 _FRAME = re.compile(r"(public )?(final )?class \w+ \{|.*\bmain\(.*\{")
 _FILES = {"python": "sample.py", "go": "main.go", "java": "Main.java", "js": "sample.mjs",
           "ruby": "sample.rb", "c": "sample.c", "cpp": "sample.cc"}
+# These breaks of the last release's samples are excused. Each has the step of CHANGELOG.md:
+# a subscription takes a position as `after`, and the version of a snapshot under another name.
+_UPGRADE_STEPS = {
+    "python": ("after=version", "after_version=version"),
+    "go": ("rasputin.After(before)", "rasputin.AfterVersion(before)"),
+    "java": ("SubscribeOptions.after(before)", "SubscribeOptions.afterVersion(before)"),
+    "js": ("after: before", "afterVersion: before"),
+    "ruby": ("after: version", "after_version: version"),
+    "c": ("&options.after)", "&options.after_version)"),
+    "cpp": ("options.after =", "options.after_version ="),
+}
 
 
 def _samples(page, heading):
@@ -32,6 +43,8 @@ def _samples(page, heading):
               if block[0] in _FILES]
     assert blocks, f"{page} has no program under '{heading}'"
     for tag, text in blocks:
+        if page.is_relative_to(ROOT / "tests/released"):
+            text = text.replace(*_UPGRADE_STEPS[tag])
         named = tag == "java" and re.search(r"^(?:public )?(?:final )?class (\w+)", text, re.M)
         yield f"{named[1]}.java" if named else _FILES[tag], text
 

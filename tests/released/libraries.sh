@@ -4,7 +4,7 @@
 #   tests/released/libraries.sh released|today [LANGUAGE...] [--only REGEX] [--driver REGEX]
 #
 #   released  the drivers use the libraries of that release
-#   today     the drivers are built, unchanged, with today's libraries
+#   today     the drivers are built with today's libraries
 #
 # RASPUTIN_BIN names the folder with today's programs (default: bazel-bin). Without further
 # arguments, all languages with a package play. That of C contains the C++ client.
@@ -50,8 +50,20 @@ if [[ "$libraries" == today ]]; then
   left_out+='|a_released_node_in_a_leaders_place_executes_nothing'
   left_out+='|a_released_leader_is_used_if_it_is_an_endpoint'
   left_out+='|only_leaders_among_the_endpoints_are_called_by_default'
+  # A subscription now takes a position as `after`, and refuses responses without one.
+  left_out+='|a_subscription_continues_a_snapshot'
+  left_out+='|a_subscription_delivers_whole_transactions'
+  left_out+='|a_rising_mark_is_progress_even_in_partial_responses'
+  left_out+='|a_position_of_another_cluster_is_not_continued'
+  left_out+='|waiting_calls_work_at_a_distance'
+  # These script the scans and batches with which a library counted and deleted keys.
+  left_out+='|keys_are_counted_and_deleted_page_by_page'
+  left_out+='|deleting_an_interval_needs_a_bound_and_reports_a_refusal'
   echo "left out: ${left_out//|/, }"
   chosen=(--only "^(?!$left_out)")
+  # In Java the old name does not compile, and CHANGELOG.md says to use this one.
+  sed -i 's/SubscribeOptions\.after(/SubscribeOptions.afterVersion(/' \
+    "$tree/tests/clients/java/driver/KeyCommands.java"
   # Today's BUILD files need today's rules, so the C library is built with CMake, as it ships.
   sed -i 's/^long=.*/long=true/' "$tree/tests/clients/c/run.sh"
 fi
