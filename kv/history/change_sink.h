@@ -19,7 +19,8 @@ class ChangeSink {
   // While the window is open, each pair of version and key comes at most once, exactly as the data
   // and history rows show it afterwards. While it is closed, every single write is reported.
   //
-  // `before` is the key's former row. It is empty if there was none, or the window is closed.
+  // `before` is the key's former row. It is empty if there was none. While the window is closed, it
+  // is empty too, or the head of a row that has expired.
   virtual void OnChange(absl::string_view user_key, const RowView& row, bool deleted,
                         absl::string_view before) = 0;
 

@@ -136,6 +136,11 @@ void DeleteOldChanges(const RangeScope& scope, uint64_t horizon, IndexedBatch* b
   }
 }
 
+void NoteExpiry(const RangeScope& scope, const RowHeader& row) {
+  if (scope.removal_version != nullptr)
+    *scope.removal_version = std::max(*scope.removal_version, row.expires);
+}
+
 // The row is read again, because the key may have been set since the leader looked.
 absl::Status DeleteIfExpired(const RangeScope& scope, absl::string_view key, uint64_t version,
                              RowWriter* writer, IndexedBatch* batch) {
@@ -149,15 +154,17 @@ absl::Status DeleteIfExpired(const RangeScope& scope, absl::string_view key, uin
     if (!row.ExpiredAt(scope.window->Horizon(version))) return absl::OkStatus();
     // A subscriber whose protected timestamp has lapsed must not pass this unawares.
     if (scope.changes != nullptr && scope.window->indexed_since() != 0)
-      scope.changes->OnChange(key, {{version}, ""}, /*deleted=*/true, /*before=*/"");
+      scope.changes->OnChange(key, {{version}, ""}, /*deleted=*/true, (*head)->bytes);
     batch->Delete(std::move(data_key));
-    if (scope.removal_version != nullptr)
-      *scope.removal_version = std::max(*scope.removal_version, row.expires);
+    NoteExpiry(scope, row);
     return absl::OkStatus();
   }
   // [T-123] The resolve of a lock may have a lower version, at which the row still lived.
   const bool is_locked = scope.locks != nullptr && scope.locks->BlocksRead(key) != nullptr;
-  if (row.ExpiredAt(version) && !is_locked) return writer->Remove(key, version);
+  if (row.ExpiredAt(version) && !is_locked) {
+    NoteExpiry(scope, row);
+    return writer->Remove(key, version);
+  }
   if (row.expires == 0) return absl::OkStatus();
   WindowState& state = scope.window->Edit();
   state.row.set_expiring_until(std::max(state.row.expiring_until(), version + 1));
@@ -171,8 +178,11 @@ absl::Status DeleteGarbage(const RangeScope& scope, const storage::v1::CloseComm
   const storage::v1::Garbage& garbage = close.garbage();
   const uint64_t horizon = scope.window->Horizon(version);
   const std::string data_prefix = DataKey(scope.collection_id, "");
+  // For all but subscribers, a row was removed when it expired.
+  RangeScope without_removals = scope;
+  without_removals.removal_version = nullptr;
   // The writer adds its history rows last, so the deletion of a span cannot take them along.
-  RowWriter writer(scope, version, batch);
+  RowWriter writer(without_removals, version, batch);
   for (const std::string& key : garbage.rows()) {
     if (key.compare(0, data_prefix.size(), data_prefix) != 0) {
       DeleteOldValues(scope, key, /*with_older=*/false, horizon, batch);

@@ -212,10 +212,10 @@ void ChangeServer::Impl::RangeState::OnChange(absl::string_view key, const kv::R
                                               bool deleted, absl::string_view before) {
   const kv::RangeScope& scope = source->scope();
   const bool hidden = kv::RoleOfRow(scope.item_type, key) == kv::RowRole::kHidden;
+  kv::RowView former;
+  const bool expired = deleted && !before.empty() && kv::DecodeRow(before, &former).ok() &&
+                       former.ExpiredAt(row.version);
   if (ring.has_value() && !hidden) {
-    kv::RowView former;
-    const bool expired = deleted && !before.empty() && kv::DecodeRow(before, &former).ok() &&
-                         former.ExpiredAt(row.version);
     const auto add = [&](absl::string_view changed, uint64_t version, std::string value) {
       ring->Add({{version, std::string(changed)},
                  deleted,
@@ -234,7 +234,9 @@ void ChangeServer::Impl::RangeState::OnChange(absl::string_view key, const kv::R
   }
   interests.ForEachAt(key, [&](Interest& interest) {
     if (hidden && !(interest.watched.has_value() && interest.watched->is_one_key())) return;
-    if (interest.watched.has_value()) interest.watched->OnChange(row);
+    // A watch reports an expiry at its own version, and so only once.
+    if (interest.watched.has_value())
+      interest.watched->OnChange(expired ? kv::RowHeader{former.expires} : kv::RowHeader(row));
     for (const auto& [id, reader] : interest.readers) {
       reader->first_news = std::min(*reader->first_news, row.version);
       server->Wake(reader);
