@@ -9,6 +9,9 @@ nav:
       - docs/guide/locks.md
       - docs/guide/transactions.md
       - docs/guide/changes.md
+      - docs/guide/indexes.md
+      - docs/guide/migrations.md
+      - docs/guide/job-queues.md
       - docs/guide/logs.md
       - docs/guide/objects.md
       - docs/guide/time-series.md

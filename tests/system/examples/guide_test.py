@@ -76,6 +76,8 @@ PAGES.remove(pathlib.Path("docs/guide/testing.md"))
 # It needs a tool that may be missing.
 GRPCURL = pathlib.Path("docs/guide/grpcurl.md")
 PAGES.remove(GRPCURL)
+# These pages show no commands. applications_test.py also runs their code under faults.
+ONLY_PYTHON = ("indexes.md", "job-queues.md", "migrations.md")
 LOGS = pathlib.Path("docs/guide/logs.md")
 # Its examples continue those of LOGS.
 DETAILS = pathlib.Path("docs/reference/collections.md")
@@ -87,8 +89,8 @@ def blocks(page, language):
 
 
 def words(text):
-    """Versions, lease ids and times differ from run to run."""
-    return re.sub(r"\d{9,}|\S+T\S+Z", "VARIES", text).split()
+    """Versions, positions, lease ids and times differ from run to run."""
+    return re.sub(r"\d{9,}(?:\.\d+)*|\S+T\S+Z", "VARIES", text).split()
 
 
 def grpcurl_folder():
@@ -151,7 +153,8 @@ class Reader(unittest.TestCase):
     def check_pages(self):
         self.assertIn(pathlib.Path("docs/guide/keys.md"), PAGES)
         for page in PAGES:
-            for check in (self.check_shell, self.check_python):
+            shell = [] if page.name in ONLY_PYTHON else [self.check_shell]
+            for check in (*shell, self.check_python):
                 with self.subTest(page=str(page), check=check.__name__):
                     check(page)
 
@@ -195,8 +198,10 @@ class DividedGuideTest(Reader):
         super().setUpClass()
         code = "".join(block for page in PAGES for language in ("python", "console")
                        for block in blocks(page, language))
-        named = re.findall(r"\b(?:account|balance|flags|locks|sold|stock)/\w+", code)
-        for key in sorted({*named, "bills/2", "item/0001", "item/0500", "report"}):
+        prefixes = "account|balance|flags|index|job|locks|person|price|sold|stock"
+        named = re.findall(rf"\b(?:{prefixes})/\w+", code)
+        others = ("bills/2", "item/0001", "item/0500", "report", "wallet/0000300")
+        for key in sorted({*named, *others}):
             done = cls.server.run("range", "split", key)
             assert done.returncode == 0, done.stderr
 
