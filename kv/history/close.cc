@@ -161,7 +161,9 @@ absl::Status DeleteIfExpired(const RangeScope& scope, absl::string_view key, uin
   }
   // [T-123] The resolve of a lock may have a lower version, at which the row still lived.
   const bool is_locked = scope.locks != nullptr && scope.locks->BlocksRead(key) != nullptr;
-  if (row.ExpiredAt(version) && !is_locked) {
+  // [T-64] On a full disk, an expiry must not end the history sooner than it has to.
+  const uint64_t bound = scope.frugal ? scope.window->Horizon(version) : version;
+  if (row.ExpiredAt(bound) && !is_locked) {
     NoteExpiry(scope, row);
     return writer->Remove(key, version);
   }

@@ -8,6 +8,7 @@
 
 #include "absl/status/status.h"
 #include "absl/strings/string_view.h"
+#include "kv/engine/value_watch.h"
 #include "kv/format/key.h"
 #include "kv/history/garbage_forecast.h"
 #include "kv/history/window.h"
@@ -36,10 +37,33 @@ bool IsHistoryDue(const WindowState& state, uint64_t horizon, uint64_t floor) {
   return state.row.history_until() != 0 && state.history.IsDue(horizon, floor);
 }
 
+uint64_t DataHorizon(const RangeScope& scope, uint64_t floor) {
+  const bool is_early = scope.window->Indexes(floor) && !StateOf(scope)->is_disk_full;
+  return is_early ? floor : scope.window->Horizon(floor);
+}
+
+// [T-123] A replica that cannot read the value which a command moves to the history must stop.
+absl::StatusOr<bool> CanMove(const Engine& engine, absl::string_view data_key) {
+  const ValueWatch watch;
+  const absl::Status read = engine.Get(data_key).status();
+  if (!read.ok() && watch.failure().ok()) return read;
+  return read.ok();
+}
+
+std::vector<std::string> TakeExpired(ExpiryQueue* queue, uint64_t clock) {
+  std::vector<std::string> keys;
+  for (uint64_t steps = 0; steps < kExpiryStepsMax && queue->HasExpiredAt(clock);) {
+    ExpiryQueue::Row row = queue->Pop();
+    steps += StepsOf(row.key.size() + row.bytes);
+    keys.push_back(std::move(row.key));
+  }
+  return keys;
+}
+
 bool IsDataDue(const RangeScope& scope, uint64_t floor) {
   const WindowState& state = *StateOf(scope);
   if (state.row.expiring_until() == 0) return false;
-  return state.data.IsDue(scope.window->ExpiryBound(floor), floor) ||
+  return state.data.IsDue(DataHorizon(scope, floor), floor) ||
          (state.expiries.has_value() && !state.expiries->IsCompleteAt(floor));
 }
 
@@ -47,10 +71,9 @@ bool IsDataDue(const RangeScope& scope, uint64_t floor) {
 class SliceReader {
  public:
   explicit SliceReader(GarbagePass::Search* search)
-      : collection_id_(search->collection_id),
+      : search_(search),
+        collection_id_(search->collection_id),
         horizon_(search->horizon),
-        queues_below_(search->queues_below),
-        expiring_(&search->expiring),
         forecast_(&search->forecast),
         garbage_(search->close.mutable_garbage()) {}
 
@@ -66,7 +89,7 @@ class SliceReader {
       }
       const uint64_t row_steps = StepsOf(rows->key().size() + rows->value_size());
       steps += row_steps;
-      absl::Status status = rows->key()[0] == kDataSpace ? TakeData(row_steps, rows.get())
+      absl::Status status = rows->key()[0] == kDataSpace ? TakeData(engine, row_steps, rows.get())
                                                          : TakeHistory(row_steps, rows.get());
       if (!status.ok()) return status;
     }
@@ -81,15 +104,19 @@ class SliceReader {
     bytes_ += key.size();
   }
 
-  absl::Status TakeData(uint64_t steps, EngineIterator* rows) {
+  absl::Status TakeData(const Engine& engine, uint64_t steps, EngineIterator* rows) {
     RowView row;
     if (absl::Status status = DecodeRow(rows->value_head(), &row); !status.ok()) return status;
     if (row.ExpiredAt(horizon_)) {
-      AddGarbage(rows->key());
+      const bool is_unread = search_->logs_expiries && rows->value_checksum().has_value();
+      const absl::StatusOr<bool> may_go = is_unread ? CanMove(engine, rows->key()) : true;
+      if (!may_go.ok()) return may_go.status();
+      if (*may_go) AddGarbage(rows->key());
+      search_->met_damage |= !*may_go;
     } else if (row.expires != 0) {
       forecast_->AddEnding(row.expires, horizon_, steps);
-      if (row.expires < queues_below_)
-        expiring_->push_back(
+      if (row.expires < search_->queues_below)
+        search_->expiring.push_back(
             {row.expires, std::string(UserKeyOf(rows->key())), rows->value_size()});
     } else {
       forecast_->AddLasting(steps);
@@ -119,10 +146,9 @@ class SliceReader {
     return absl::OkStatus();
   }
 
+  GarbagePass::Search* const search_;
   const uint64_t collection_id_;
   const uint64_t horizon_;
-  const uint64_t queues_below_;
-  std::vector<ExpiryQueue::Row>* const expiring_;
   GarbageForecast* const forecast_;
   storage::v1::Garbage* const garbage_;
   uint64_t bytes_ = 0;
@@ -174,17 +200,7 @@ bool IsExpiryDue(const RangeScope& scope, uint64_t clock) {
   return queue.HasExpiredAt(clock) || !queue.IsCompleteAt(clock);
 }
 
-GarbagePass::Slice GarbagePass::TakeExpired(const RangeScope& scope, uint64_t clock) {
-  WindowState* const state = StateOf(scope);
-  if (state == nullptr || !state->expiries.has_value()) return {};
-  storage::v1::CloseCommand close;
-  for (uint64_t steps = 0; steps < kExpiryStepsMax && state->expiries->HasExpiredAt(clock);) {
-    ExpiryQueue::Row row = state->expiries->Pop();
-    steps += StepsOf(row.key.size() + row.bytes);
-    close.add_expired(std::move(row.key));
-  }
-  return {absl::Cord(close.SerializeAsString()), static_cast<uint64_t>(close.expired_size())};
-}
+void NoteFullDisk(const RangeScope& scope, bool is_full) { StateOf(scope)->is_disk_full = is_full; }
 
 uint64_t TakeStepsWritten(const RangeScope& scope) {
   WindowState* const state = StateOf(scope);
@@ -195,7 +211,7 @@ void GarbagePass::Advance(const RangeScope& scope) {
   WindowState& state = *StateOf(scope);
   const uint64_t id = scope.collection_id;
   const uint64_t horizon = HorizonOf(scope);
-  const uint64_t expired = scope.window->ExpiryBound(scope.floor);
+  const uint64_t expired = DataHorizon(scope, scope.floor);
   // A stage that has resumed has not counted all rows, so it stays due.
   if (stage_ == Stage::kHistory && is_whole_) state.history.Complete(scope.floor);
   if (stage_ == Stage::kData && is_whole_) {
@@ -230,39 +246,53 @@ void GarbagePass::Enter(Stage stage, KeySpan rows, const std::string& next) {
 }
 
 absl::Status GarbagePass::Search::Run(const Engine& engine) {
-  return SliceReader(this).Read(engine, steps_max, &left);
+  if (queued.empty()) return SliceReader(this).Read(engine, steps_max, &left);
+  for (const std::string& key : queued) {
+    const absl::StatusOr<bool> may_go = CanMove(engine, DataKey(collection_id, key));
+    if (!may_go.ok()) return may_go.status();
+    if (*may_go) close.add_expired(key);
+  }
+  return absl::OkStatus();
 }
 
 absl::StatusOr<GarbagePass::Slice> GarbagePass::Next(const RangeScope& scope, const Engine& engine,
-                                                     uint64_t steps_max) {
-  std::optional<Search> search = Begin(scope, steps_max);
+                                                     uint64_t steps_max, uint64_t clock) {
+  std::optional<Search> search = Begin(scope, steps_max, clock);
   if (!search.has_value()) return Slice();
   if (absl::Status status = search->Run(engine); !status.ok()) return status;
   return End(scope, *std::move(search));
 }
 
-std::optional<GarbagePass::Search> GarbagePass::Begin(const RangeScope& scope, uint64_t steps_max) {
+std::optional<GarbagePass::Search> GarbagePass::Begin(const RangeScope& scope, uint64_t steps_max,
+                                                      uint64_t clock) {
   if (StateOf(scope) == nullptr) stage_ = Stage::kDone;
-  if (!done() && left_.begin >= left_.end) Advance(scope);
   if (done()) return std::nullopt;
-  const std::optional<ExpiryQueue>& queue = StateOf(scope)->expiries;
-  const uint64_t horizon =
-      stage_ == Stage::kData ? scope.window->ExpiryBound(scope.floor) : HorizonOf(scope);
-  return Search{scope.collection_id,
-                horizon,
-                queue.has_value() ? queue->limit() : 0,
-                steps_max,
-                left_,
-                {},
-                {},
-                {}};
+  Search search;
+  search.collection_id = scope.collection_id;
+  std::optional<ExpiryQueue>& queue = StateOf(scope)->expiries;
+  if (queue.has_value()) search.queued = TakeExpired(&*queue, clock);
+  if (!search.queued.empty()) return search;
+  if (left_.begin >= left_.end) Advance(scope);
+  if (done()) return std::nullopt;
+  search.horizon = stage_ == Stage::kData ? DataHorizon(scope, scope.floor) : HorizonOf(scope);
+  search.queues_below = queue.has_value() ? queue->limit() : 0;
+  search.logs_expiries = scope.window->Indexes(scope.floor);
+  search.steps_max = steps_max;
+  search.left = left_;
+  first_horizon_ = std::min(first_horizon_, search.horizon);
+  return search;
 }
 
 GarbagePass::Slice GarbagePass::End(const RangeScope& scope, Search search) {
   Slice slice;
   WindowState* const state = StateOf(scope);
   if (state == nullptr) return slice;
+  if (!search.queued.empty()) {
+    return {absl::Cord(search.close.SerializeAsString()),
+            static_cast<uint64_t>(search.close.expired_size())};
+  }
   left_ = std::move(search.left);
+  met_damage_ |= search.met_damage;
   (stage_ == Stage::kData ? state->data : state->history).Add(search.forecast);
   for (const ExpiryQueue::Row& row : search.expiring) {
     if (state->expiries.has_value()) state->expiries->Add(row.expires, row.key, row.bytes);
@@ -271,7 +301,7 @@ GarbagePass::Slice GarbagePass::End(const RangeScope& scope, Search search) {
   // If the bound were cleared at once, each single expiring row would cost a pass over all others.
   const uint64_t bound = VersionAfter(state->row.expiring_until(), state->data.WaitMs());
   const bool is_last = left_.begin >= left_.end;
-  if (stage_ == Stage::kData && is_whole_ && is_last && bound <= first_horizon_) {
+  if (stage_ == Stage::kData && is_whole_ && is_last && !met_damage_ && bound <= first_horizon_) {
     garbage.set_expired_to(first_horizon_);
   }
   slice.rows =

@@ -37,6 +37,9 @@ bool SizeExpiryQueue(const RangeScope& scope, uint64_t bytes_max);
 // Returns whether that queue, which must exist, has an expired row or has run out.
 bool IsExpiryDue(const RangeScope& scope, uint64_t clock);
 
+// Logging an expiry writes its value again. So on full disks, passes wait for the horizon.
+void NoteFullDisk(const RangeScope& scope, bool is_full);
+
 class GarbagePass {
  public:
   struct Slice {
@@ -50,24 +53,26 @@ class GarbagePass {
     absl::Status Run(const Engine& engine);
 
     uint64_t collection_id = 0;
-    uint64_t horizon = 0;       // For data rows, this is Window::ExpiryBound.
+    uint64_t horizon = 0;       // For data rows, this may lie higher [T-123].
     uint64_t queues_below = 0;  // Rows that expire earlier are wanted for the queue.
+    bool logs_expiries = false;
     uint64_t steps_max = 0;
     KeySpan left;
+    std::vector<std::string> queued;  // If there are such user keys, it looks only at them.
     storage::v1::CloseCommand close;
     GarbageForecast forecast;  // It counts the rows that are no garbage yet.
     std::vector<ExpiryQueue::Row> expiring;
+    bool met_damage = false;  // An expired row stays, because its value cannot be read.
   };
 
-  // Takes rows that have expired by the version `clock` from the range's queue, for one command.
-  static Slice TakeExpired(const RangeScope& scope, uint64_t clock);
-
   // Reads about `steps_max` rows, and at least one. The command of the slice before must have been
-  // applied. An error means an engine failure or damage [H-18].
-  absl::StatusOr<Slice> Next(const RangeScope& scope, const Engine& engine, uint64_t steps_max);
+  // applied. Rows of the queue that have expired by the version `clock` come first. An error means
+  // an engine failure or damage [H-18].
+  absl::StatusOr<Slice> Next(const RangeScope& scope, const Engine& engine, uint64_t steps_max,
+                             uint64_t clock = 0);
   // These are the halves of Next, between which the search runs and commands may be applied. Begin
   // returns nullopt if the pass is done.
-  std::optional<Search> Begin(const RangeScope& scope, uint64_t steps_max);
+  std::optional<Search> Begin(const RangeScope& scope, uint64_t steps_max, uint64_t clock = 0);
   Slice End(const RangeScope& scope, Search search);
   bool done() const { return stage_ == Stage::kDone; }
 
@@ -80,9 +85,10 @@ class GarbagePass {
 
   Stage stage_ = Stage::kNew;
   KeySpan left_;                // The stage has yet to read these keys.
-  uint64_t first_horizon_ = 0;  // The bound of expiries when the stage began.
+  uint64_t first_horizon_ = 0;  // The lowest horizon of the stage.
   bool is_whole_ = false;       // The stage began at its first row.
-  int silent_slices_ = 0;       // This many slices in a row have had no command.
+  bool met_damage_ = false;
+  int silent_slices_ = 0;  // This many slices in a row have had no command.
 };
 
 }  // namespace rasputin::kv

@@ -46,8 +46,6 @@ class Window {
   bool Indexes(uint64_t version) const { return indexed_since() != 0 && IsOpen(version); }
   // The change index has every change above this version and the horizon. 0 means none.
   uint64_t indexed_since() const;
-  // Data rows that expire by the returned version may go from a range with this floor [T-123].
-  uint64_t ExpiryBound(uint64_t floor) const { return Indexes(floor) ? floor : Horizon(floor); }
   uint64_t retention_ms() const;
   // [T-92] Returns whether a restore has stopped the writes.
   bool IsSealed() const;

@@ -27,6 +27,7 @@ struct WindowState {
   GarbageForecast history;
   GarbageForecast data;
   std::optional<ExpiryQueue> expiries;  // Only a leader with subscribers has this.
+  bool is_disk_full = false;            // The leader has found no quorum with room [T-64].
   uint64_t steps_written = 0;           // See TakeStepsWritten.
   std::string sweep_next;  // The last pass has come as far as this key of the engine.
 };

@@ -174,13 +174,12 @@ class Bench : private ChangeSink {
     Close(range, {});
     GarbagePass pass;
     for (int slices = 0;;) {
-      GarbagePass::Slice slice = GarbagePass::TakeExpired(Scope(range), clock);
-      if (slice.rows == 0) {
-        Commit();
-        slice = pass.Next(Scope(range), *engine, 1000).value();
-        if (pass.done()) return slices;
-        ++slices;
-      }
+      Commit();
+      std::optional<GarbagePass::Search> search = pass.Begin(Scope(range), 1000, clock);
+      if (!search.has_value()) return slices;
+      slices += search->queued.empty();
+      CHECK(search->Run(*engine).ok());
+      const GarbagePass::Slice slice = pass.End(Scope(range), *std::move(search));
       if (!slice.command.empty()) Close(range, slice.command);
     }
   }

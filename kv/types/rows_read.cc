@@ -157,9 +157,13 @@ class RowLister {
 
   void AddGarbage() {
     const auto close = Parse<storage::v1::CloseCommand>();
+    const bool logs_expiries = keeps_history_ && scope_.window->indexed_since() != 0;
+    if (logs_expiries) LimitValues(0, /*writes=*/true);
     for (const std::string& key : close.garbage().rows()) {
-      if (!key.empty() && key[0] == kDataSpace) read_.rows.push_back({key, /*whole=*/false});
+      if (!key.empty() && key[0] == kDataSpace) read_.rows.push_back({key, logs_expiries});
     }
+    for (const std::string& key : close.expired())
+      read_.rows.push_back({DataKey(scope_.collection_id, key), logs_expiries});
   }
 
   bool IsBlind(const storage::v1::TxnOperation& operation) const {

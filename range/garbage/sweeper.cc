@@ -99,7 +99,11 @@ void Sweeper::LookAtQueues(const ClockReading& now) {
   for (const auto& [range, replica] : replicas_->all()) {
     const kv::RangeScope& scope = replica->scope();
     if (scope.window->empty()) continue;
-    const bool wanted = kv::WantsExpiryQueue(scope) && replicas_->Leads(range);
+    const bool leads = scope.window->Indexes(scope.floor) && replicas_->Leads(range);
+    const bool is_full = leads && FindNeededFullStore(replicas_->context(), now,
+                                                      replica->group().core().configuration());
+    kv::NoteFullDisk(scope, is_full);
+    const bool wanted = leads && !is_full && kv::WantsExpiryQueue(scope);
     if (!kv::SizeExpiryQueue(scope, wanted ? bytes : 0)) continue;
     ++queues_;
     if (kv::IsExpiryDue(scope, clock_) && known_.insert(range).second) due_.push_back(range);
@@ -160,11 +164,7 @@ void Sweeper::BeginSlice(const ClockReading& now) {
     }
     std::optional<kv::GarbagePass::Search> search;
     if (const Replica* replica = ReplicaOf(*sweep)) {
-      if (DeleteExpired(now, *replica, &*sweep)) {
-        ++sweep;
-        continue;
-      }
-      search = sweep->pass.Begin(replica->scope(), SliceSteps(now));
+      search = sweep->pass.Begin(replica->scope(), SliceSteps(now), clock_);
     } else if (const Replica* former = replicas_->Find(sweep->range)) {
       kv::SizeExpiryQueue(former->scope(), 0);  // A failed command may have had keys of the queue.
     }
@@ -179,14 +179,6 @@ void Sweeper::BeginSlice(const ClockReading& now) {
     known_.erase(sweep->range);
     sweep = sweeps_.erase(sweep);
   }
-}
-
-bool Sweeper::DeleteExpired(const ClockReading& now, const Replica& replica, Sweep* sweep) {
-  kv::GarbagePass::Slice expired = kv::GarbagePass::TakeExpired(replica.scope(), clock_);
-  if (expired.rows == 0) return false;
-  rows_swept_ += expired.rows;
-  Close(now, std::move(expired.command), sweep);
-  return true;
 }
 
 void Sweeper::EndSlice(const ClockReading& now) {

@@ -61,8 +61,6 @@ class Sweeper {
   Replica* ReplicaOf(const Sweep& sweep) const;
   // Starts the job for one slice of the sweep that has waited longest.
   void BeginSlice(const ClockReading& now);
-  // Proposes keys from the queue of expiries, and returns whether there were any [T-123].
-  bool DeleteExpired(const ClockReading& now, const Replica& replica, Sweep* sweep);
   void EndSlice(const ClockReading& now);
   uint64_t SliceSteps(const ClockReading& now) const;
   void Close(const ClockReading& now, absl::Cord body, Sweep* sweep);
