@@ -437,7 +437,7 @@ TEST(ChangeIndex, IsNotTrustedAcrossASplitOrAMerge) {
   ASSERT_TRUE(kv::RowWriter(child.state, 14, &bench.batch).Put("y", {14}, "1").ok());
   child.state.floor = 14;
   ASSERT_TRUE(bench.batch.Commit().ok());
-  EXPECT_EQ(bench.After(11), Texts{"a@12=1"});
+  EXPECT_EQ(bench.After(11, "", "m"), Texts{"a@12=1"});
   bench.asked = &child;
   EXPECT_EQ(bench.After(11, "m"), Texts({"x@12=1", "y@14=1"}));
   EXPECT_EQ(bench.After(13, "m"), Texts{"y@14=1"});
