@@ -23,6 +23,8 @@ import costs
 import crowd_loads
 import crowd_rows
 import growth
+import insertions
+import intervals
 import keyspace_loads
 import keyspace_rows
 import machine
@@ -59,6 +61,8 @@ _SECTIONS: dict[str, tuple[Callable[[Runner], None], Callable[[Results], str]]] 
     "series": (series.measure, series.report),
     "keyspace": (keyspace_loads.measure, keyspace_rows.report),
     "plain": (plain.measure, plain.report),
+    "insertions": (insertions.measure, insertions.report),
+    "intervals": (intervals.measure, intervals.report),
     "recovery": (recovery.measure, recovery.report),
 }
 
@@ -122,8 +126,8 @@ def _options() -> tuple[argparse.Namespace, list[str]]:
             ("--report", "measure nothing, and print the tables of this results.jsonl")):
         add(flag, type=pathlib.Path, metavar="PATH", help=sentence)
     add("--before", type=pathlib.Path, action="append", default=[], metavar="PATH",
-        help="a folder with an older rasputind, for the sections costs, crowds and plain; "
-             "plain also takes a second one")
+        help="a folder with an older rasputind, for the sections costs, crowds, intervals, "
+             "insertions and plain; the last two also take a second one")
     add("--server-flag", action="append", default=[], metavar="FLAG",
         help="a flag for rasputind, as in --server-flag=--autopilot=false")
     options, bench_flags = parser.parse_known_args()
@@ -134,8 +138,9 @@ def _options() -> tuple[argparse.Namespace, list[str]]:
             parser.error(f"--{name.replace('_', '-')} must be a number above 0")
     if options.report and not options.report.is_file():
         parser.error("--report must name the results.jsonl of an earlier run")
-    if "plain" in options.sections and not options.before:
-        parser.error("the section plain needs --before, a folder with the older rasputind")
+    if {"plain", "insertions"} & set(options.sections) and not options.before:
+        parser.error("the sections plain and insertions need --before, a folder with the older "
+                     "rasputind")
     if len(options.before) > 2:
         parser.error("give --before at most twice")
     if {"collections", "series"} & set(options.sections) and bench_flags:
@@ -155,7 +160,7 @@ def _settings(runner: Runner) -> clusters.Json:
     settings["file system"] = clusters.run("df", "--output=fstype", runner.folder).split()[-1]
     settings["rasputind"] = clusters.run(server, "--version").splitlines()[0]
     tuned = set(options.sections) & {"targets", "scale", "ycsb", "security", "transactions",
-                                     "changes", "crowds", "secret"}
+                                     "changes", "crowds", "secret", "intervals"}
     if tuned or "keyspace" in options.sections:
         version = clusters.run(options.etcd_program or builds.etcd(), "--version").splitlines()[0]
         settings["etcd"] = [version, *(clusters.ETCD_FLAGS if tuned else ())]

@@ -2,7 +2,9 @@
 
 import contextlib
 import itertools
+from typing import Sequence
 
+from clusters import Cluster
 from results import RATE, SERVERS_US, Results, cell, ratio, table
 from runner import LOADS, Runner
 
@@ -14,23 +16,29 @@ _LOADS = {"get": LOADS["get"],
 _SIDES = ("now", "before", "second")
 
 
+def start_sides(runner: Runner, stack: contextlib.ExitStack,
+                fill_flags: str = "--pipeline") -> list[tuple[str, Cluster]]:
+    sides = []
+    for side, programs in zip(_SIDES, (None, *runner.options.before)):
+        # The autopilot could give the two clusters different ranges.
+        cluster = runner.rasputin("--autopilot=false", programs=programs)
+        sides += runner.start_filled(stack, side, cluster, fill_flags)
+    return sides
+
+
 def measure(runner: Runner) -> None:
     with contextlib.ExitStack() as stack:
-        sides = []
-        for side, programs in zip(_SIDES, (None, *runner.options.before)):
-            # The autopilot could give the two clusters different ranges.
-            sides += runner.start_filled(stack, side,
-                                         runner.rasputin("--autopilot=false", programs=programs))
+        sides = start_sides(runner, stack)
         for load, flags in _LOADS.items():
             for _ in runner.rounds():
                 for side, cluster in runner.in_turn(sides):
                     runner.measure(f"{side}/{load}", runner.loop, cluster, flags)
 
 
-def report(results: Results) -> str:
+def report(results: Results, loads: Sequence[str] = tuple(_LOADS)) -> str:
     rows = []
-    has_second = any(results.series(f"second/{load}", RATE) for load in _LOADS)
-    for side, load in itertools.product(_SIDES[1:2 + has_second], _LOADS):
+    has_second = any(results.series(f"second/{load}", RATE) for load in loads)
+    for side, load in itertools.product(_SIDES[1:2 + has_second], loads):
         names = (f"now/{load}", f"{side}/{load}")
         cells = []
         for field in (RATE, SERVERS_US):
