@@ -111,8 +111,12 @@ class SliceReader {
       const bool is_unread = search_->logs_expiries && rows->value_checksum().has_value();
       const absl::StatusOr<bool> may_go = is_unread ? CanMove(engine, rows->key()) : true;
       if (!may_go.ok()) return may_go.status();
-      if (*may_go) AddGarbage(rows->key());
-      search_->met_damage |= !*may_go;
+      if (*may_go) {
+        AddGarbage(rows->key());
+      } else {
+        search_->met_damage = true;
+        forecast_->AddEnding(horizon_ + 1, horizon_, 1);  // A later pass may find it repaired.
+      }
     } else if (row.expires != 0) {
       forecast_->AddEnding(row.expires, horizon_, steps);
       if (row.expires < search_->queues_below)

@@ -62,6 +62,7 @@ Task<> Positions::Renew() {
 }
 
 Task<RangeAnswer> Positions::Raise(HistoryName::Epoch seen, Instant deadline) {
+  const Instant began = now().boot;
   storage::v1::MetaCommand command;
   storage::v1::ExtendHistory& extend = *command.mutable_extend_history();
   extend.set_counter(epoch_.counter);
@@ -70,6 +71,7 @@ Task<RangeAnswer> Positions::Raise(HistoryName::Epoch seen, Instant deadline) {
   const auto raised = co_await meta_->Command(std::move(command), /*repeatable=*/true, deadline);
   if (!raised.ok()) co_return raised;
   reached_[epoch_.counter] = epoch_.count = std::max(epoch_.count, raised->number());
+  renew_at_ = began + kEpochRenewedAfter;
   if (!IsReached(seen)) reached_[seen.counter] = seen.count;
   co_return RangeAnswer();
 }
