@@ -5,11 +5,13 @@ import os
 import random
 
 from tests.harness import network
-from tests.harness.waiting import until
+from tests.harness.callers import read_stream, request_of
+from tests.harness.waiting import PATIENCE_SECONDS, until
 from tests.system.collections import cluster
 
 VALUES = 12
 VALUE_BYTES = 100_000
+SECOND = 1000 << 16  # Versions grow by this much.
 
 
 def flip(path, offset):
@@ -109,6 +111,47 @@ class RequestsTest(DamageCase):
         self.set(b"0", self.values[b"0"])
         self.read_all()
         print("all copies damaged: DATA_LOSS for 1 value, which a set replaced")
+
+
+class ExpiriesTest(DamageCase):
+    """[T-123] Logging an expiry reads the value. Here all of its copies are damaged."""
+
+    FLAGS = RequestsTest.FLAGS
+
+    def expect_expiries_beside_damage(self, name, is_known):
+        def set_key(key, **fields):
+            return self.cluster.call("KvService/Set", collection=name, key=key, **fields)[0].version
+
+        self.cluster.rasputin("collection", "create", name, "--history=1h")
+        lost_before = self.events("lost")
+        for seconds in (3, 12, 48):  # A slow machine tries again with a later expiry.
+            key, value = b"damaged%d" % seconds, self.random.randbytes(VALUE_BYTES)
+            end = set_key(key, value=value, expires_after_ms=seconds * 1000) + seconds * SECOND
+            self.await_copies(value)
+            for node in range(3):
+                self.damage(node, value)
+            if is_known:
+                until(lambda: self.cluster.callers[0].get(key, name).code in ("DATA_LOSS", "OK"))
+            start = set_key(b"later", expires_after_ms=seconds * 1000)
+            if start < end:
+                break
+        self.assertLess(start, end, "the value expired before it was damaged")
+        if is_known:
+            self.assertGreater(self.events("lost"), lost_before)
+        rpc = "ChangeService/Subscribe"
+        stream = self.cluster.callers[0].start(
+            rpc, request_of(rpc, collection=name, after=start), PATIENCE_SECONDS)
+        self.addCleanup(stream.cancel)
+        feed = read_stream(stream, lambda response: any(
+            one.key == b"later" and one.expired for one in response.changes))
+        self.assertEqual(feed.code, "OK", feed.message)
+        set_key(b"afterwards")
+
+    def test_damage_that_nobody_has_met_does_not_stop_the_range(self):
+        self.expect_expiries_beside_damage("unmet", is_known=False)
+
+    def test_a_lost_value_does_not_stop_later_expiries(self):
+        self.expect_expiries_beside_damage("lost", is_known=True)
 
 
 class ScrubberTest(DamageCase):

@@ -19,7 +19,7 @@ import unittest
 import grpc
 
 from tests.harness import network, nodes
-from tests.harness.callers import Answer, Caller, insist, request_of
+from tests.harness.callers import Answer, Caller, insist, read_stream, request_of
 from tests.harness.protos import Protos
 from tests.harness.waiting import PATIENCE_SECONDS, until
 
@@ -29,6 +29,7 @@ FLAGS = () if "RASPUTIN_DISK_MIB" in os.environ else (
     "--log-segment-bytes=2097152", "--log-reserve-bytes=8388608")
 WRITE_BYTES = 400_000
 NAME = "data"
+SECOND = 1000 << 16  # Versions grow by this much.
 
 
 class Cluster(nodes.Nodes):
@@ -337,9 +338,9 @@ class Case(unittest.TestCase):
     def drop(self):
         self.cluster.check("collection", "drop", NAME, "--yes")
 
-    def subscribe(self):
-        stream = self.cluster.caller.start(
-            "ChangeService/Subscribe", request_of("ChangeService/Subscribe", collection=NAME), 3600)
+    def subscribe(self, seconds=3600, **fields):
+        request = request_of("ChangeService/Subscribe", collection=NAME, **fields)
+        stream = self.cluster.caller.start("ChangeService/Subscribe", request, seconds)
         self.addCleanup(stream.cancel)
         next(stream)
         return stream
@@ -441,6 +442,48 @@ class KeptHistoryTest(Case):
         self.assertGreater(count * load.ITEM_BYTES, 2 << 20)
         load.run("kv", "del", "--prefix=a0", "--yes")
         self.assertEqual(int(load.run("kv", "count", "--prefix=a0", "--at", version)), count)
+
+
+class ExpiriesTest(Case):
+    """[T-123] The values are large enough that a deletion of them would end the history."""
+
+    KEYS = [b"brief%02d" % number for number in range(30)]
+
+    def fill_before_expiries(self, load, filler):
+        """Returns the version of the first write, and one at which all keys have expired."""
+        def is_full():
+            subprocess.run(["dd", "if=/dev/zero", f"of={filler}", "bs=1M", "oflag=append",
+                            "conv=notrunc"], capture_output=True, check=False)
+            self.cluster.caller.call("KvService/Set", key=b"pad", value=random.randbytes(200_000))
+            return self.cluster.is_full(0)
+
+        for seconds in (4, 16, 64):  # A slow machine tries again with later expiries.
+            versions = [load.call("KvService/Set", key=key, value=random.randbytes(50_000),
+                                  expires_after_ms=seconds * 1000)[0].version for key in self.KEYS]
+            until(is_full, self.cluster.describe)
+            if load.call("KvService/Get", key=self.KEYS[0])[0].found:
+                return versions[0], versions[-1] + seconds * SECOND
+            filler.unlink()
+        self.fail("the keys expired before the disk was full")
+
+    def test_they_wait_for_room_and_leave_the_history(self):
+        load, filler = Load(self.cluster, "--history=1h"), self.cluster.storage(0) / "filler"
+        stream = self.subscribe(2 * PATIENCE_SECONDS, keys_only=True)
+        first, end = self.fill_before_expiries(load, filler)
+
+        def expired_in(response):
+            return [one.key for one in response.changes if one.expired and one.version > first]
+
+        # With room, an expiry comes within a second.
+        while_full = read_stream(stream, lambda one: one.complete_to > end + 3 * SECOND)
+        self.assertEqual(while_full.code, "OK", while_full.message)
+        self.assertEqual([key for one in while_full.responses for key in expired_in(one)], [])
+        filler.unlink()
+        expired = []
+        while len(expired) < len(self.KEYS):
+            expired += expired_in(next(stream))
+        self.assertEqual(sorted(expired), self.KEYS)
+        self.assertTrue(load.call("KvService/Get", key=self.KEYS[0], at=first)[0].found)
 
 
 class UnequalDisksTest(Case):
