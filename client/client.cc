@@ -418,6 +418,10 @@ absl::Status Client::Subscribe(
     change::v1::SubscribeRequest request,
     const std::function<bool(const change::v1::SubscribeResponse&)>& take,
     const WaitOptions& wait) {
+  if (!request.name().empty()) {
+    return InvalidRequestError(
+        "a named subscriber must acknowledge its batches; use OpenSubscription for that");
+  }
   ReplacePrefixByBounds(&request);
   return OpenChanges(impl_->caller(), std::move(request), wait)->ForEach(take);
 }

@@ -117,7 +117,7 @@ class Client {
   // may take its time. The result is OK when `take` returns false or `wait.until` has come.
   // The call fails if the history is gone (status.h), or if no node serves it within the deadline.
   // In the second case, call it again with the last `position` [L-44]. The field `after` is for the
-  // version of a snapshot. With a `name`, a batch is processed when `take` has returned true.
+  // version of a snapshot. A `name` needs OpenSubscription, which can acknowledge.
   absl::Status Subscribe(change::v1::SubscribeRequest request,
                          const std::function<bool(const change::v1::SubscribeResponse&)>& take,
                          const WaitOptions& wait = {});

@@ -181,6 +181,7 @@ class Node : public Script,
   SCRIPTED(admin, GetCollection, Single)
   SCRIPTED(admin, GetStatus, Single)
   SCRIPTED(admin, LookupRange, Single)
+  SCRIPTED(change, Acknowledge, Single)
   SCRIPTED(change, Subscribe, grpc::ServerWriter)
   SCRIPTED(change, Watch, Single)
   SCRIPTED(kv, Get, Single)
@@ -454,6 +455,27 @@ TEST(ChangeCursor, FailsInsteadOfRepeatingAChange) {
   ASSERT_TRUE(cursor.Take(&response).ok());
   EXPECT_EQ(cursor.BeginStream().value_or(0), 8u);
   EXPECT_FALSE(cursor.Take(&response).ok());
+}
+
+TEST_F(Scripted, AReceiptMarksNoLaterBatchWithTheSamePositionAndNoOtherSubscription) {
+  node_.On("Subscribe", {{{"complete_to: 5", Change("a", 7) + "complete_to: 5",
+                           Change("b", 8) + "complete_to: 5", "complete_to: 9", "complete_to: 10"},
+                          Silence()}});
+  node_.On("Acknowledge", {Say("")});
+  const auto request = Parse<change::v1::SubscribeRequest>("name: 'n' by_key: true");
+  EXPECT_TRUE(absl::IsInvalidArgument(client_.Subscribe(request, GoOn)));
+  const auto changes = client_.OpenSubscription(request);
+  Texts receipts;
+  for (SubscribeResponse batch; receipts.size() < 5; receipts.push_back(changes->Receipt())) {
+    if (receipts.size() >= 3) {  // The batches of "a" and "b" are acknowledged late.
+      ASSERT_EQ(changes->Acknowledge(receipts[receipts.size() - 2]), absl::OkStatus());
+    }
+    ASSERT_TRUE(changes->Next(&batch).value_or(false));
+    ASSERT_EQ(changes->Flush(), absl::OkStatus());
+  }
+  EXPECT_THAT(node_.Requests("Acknowledge"), ElementsAre(HasSubstr("p5"), HasSubstr("p10")));
+  EXPECT_TRUE(absl::IsInvalidArgument(changes->Acknowledge("p10")));
+  EXPECT_TRUE(absl::IsInvalidArgument(client_.OpenSubscription(request)->Acknowledge(receipts[0])));
 }
 
 TEST_F(Scripted, ASubscriptionLeavesANodeThatIsSilentOrCutOff) {

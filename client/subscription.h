@@ -1,11 +1,13 @@
 // A reader of the changes of an interval, which can also store the position of a named subscriber.
 //
-// Asking for a batch marks the former one as processed [L-45]. With a `name`, the cluster learns of
-// that about once a second, and when the object is destroyed. So the batch in hand comes again
-// unless it is acknowledged. Not thread-safe.
+// With a `name`, changes come again in the next subscription unless the program acknowledges them
+// [L-45]. The cluster learns of that about once a second, and when the object is destroyed. Not
+// thread-safe.
 
 #ifndef RASPUTIN_CLIENT_SUBSCRIPTION_H_
 #define RASPUTIN_CLIENT_SUBSCRIPTION_H_
+
+#include <string>
 
 #include "absl/status/status.h"
 #include "client/reader.h"
@@ -15,9 +17,14 @@ namespace rasputin::client {
 
 class Subscription : public Reader<change::v1::SubscribeResponse> {
  public:
-  // Marks the last batch of Next as processed, and waits until its position is stored. It needs a
-  // `name`. FAILED_PRECONDITION means that another subscription has taken the name over.
-  virtual absl::Status Acknowledge() = 0;
+  // Names the batch that Next gave last. Keep it with the batch until that is processed. A position
+  // would not do, because batches that are ordered by key can share one.
+  virtual std::string Receipt() const = 0;
+  // Marks that batch and all earlier ones as processed. It needs a `name`. FAILED_PRECONDITION
+  // means that another subscription has taken the name over.
+  virtual absl::Status Acknowledge(const std::string& receipt) = 0;
+  // Stores a mark that is left, as the destructor does, but reports a failure.
+  virtual absl::Status Flush() = 0;
 };
 
 }  // namespace rasputin::client

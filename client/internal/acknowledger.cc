@@ -5,9 +5,13 @@
 #include <grpcpp/client_context.h>
 
 #include <algorithm>
+#include <atomic>
 #include <chrono>
 #include <utility>
 
+#include "absl/strings/numbers.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/strip.h"
 #include "client/internal/attempt_judge.h"
 #include "client/internal/error_table.h"
 #include "client/internal/grpc_error.h"
@@ -19,49 +23,79 @@ namespace {
 
 constexpr auto kAcknowledgeInterval = std::chrono::seconds(1);
 
+// The time keeps out the receipts that a former process has saved.
+std::string NewSubscriptionId() {
+  static std::atomic<uint64_t> count = 0;
+  return absl::StrCat(std::chrono::system_clock::now().time_since_epoch().count(), "-", ++count,
+                      ":");
+}
+
 }  // namespace
 
 Acknowledger::Acknowledger(Caller caller, const std::string& collection, const std::string& name)
-    : caller_(std::move(caller)) {
+    : caller_(std::move(caller)), id_(NewSubscriptionId()) {
   marked_.set_collection(collection);
   marked_.set_name(name);
 }
 
-Acknowledger::~Acknowledger() {
-  if (refused_ || marked_.position() == stored_) return;
-  // After a failure, the changes since the stored position come again.
-  TryOnce(caller_.WithoutCancellation(), {}).IgnoreError();
+// After a failure, the changes since the stored position come again.
+Acknowledger::~Acknowledger() { Flush().IgnoreError(); }
+
+void Acknowledger::Deliver(const change::v1::SubscribeResponse& batch) {
+  receipt_ = absl::StrCat(id_, ++last_delivered_, ":", batch.position());
+  if (!batch.changes().empty()) {
+    last_with_changes_ = last_delivered_;
+  } else if (last_marked_ >= last_with_changes_) {
+    last_marked_ = last_delivered_;
+    marked_.set_position(batch.position());
+  }
 }
 
-absl::Status Acknowledger::Mark(const std::string& position, const WaitOptions& wait) {
-  marked_.set_position(position);
-  const bool is_due =
-      !last_began_.has_value() || Caller::Clock::now() - *last_began_ >= kAcknowledgeInterval;
-  return is_due ? TryOnce(caller_, wait) : absl::OkStatus();
+absl::Status Acknowledger::Mark(const std::string& receipt, const WaitOptions& wait) {
+  absl::string_view rest = receipt;
+  const size_t colon = absl::ConsumePrefix(&rest, id_) ? rest.find(':') : rest.npos;
+  uint64_t number = 0;
+  if (colon == rest.npos || !absl::SimpleAtoi(rest.substr(0, colon), &number) ||
+      number > last_delivered_) {
+    return InvalidRequestError(
+        "this is not the receipt of a batch of this subscription; acknowledge each batch at the "
+        "subscription that gave it");
+  }
+  if (number > last_marked_) {
+    last_marked_ = number;
+    marked_.set_position(std::string(rest.substr(colon + 1)));
+  }
+  return SendIfDue(wait);
 }
 
-absl::Status Acknowledger::Store(const std::string& position) {
-  marked_.set_position(position);
+absl::Status Acknowledger::Flush() {
+  if (!failure_.ok() || marked_.position() == stored_) return failure_;
   CallPlan plan;
   plan.mutation = true;
   grpc::Status last;
-  return Send(caller_, plan, &last);
+  failure_ = Send(caller_.WithoutCancellation(), plan, &last);
+  return failure_;
 }
 
-absl::Status Acknowledger::TryOnce(const Caller& caller, const WaitOptions& wait) {
+absl::Status Acknowledger::SendIfDue(const WaitOptions& wait) {
+  const bool is_due =
+      !last_began_.has_value() || Caller::Clock::now() - *last_began_ >= kAcknowledgeInterval;
+  if (!is_due || !failure_.ok() || marked_.position() == stored_) return failure_;
   CallPlan plan;
   plan.once = true;
   plan.wait = wait;
-  if (const auto time = caller.options().attempt_time_max; time.count() != 0) {
+  if (const auto time = caller_.options().attempt_time_max; time.count() != 0) {
     plan.wait.until = std::min(wait.until, Caller::Clock::now() + time);
   }
   grpc::Status last;
-  absl::Status status = Send(caller, plan, &last);
+  absl::Status status = Send(caller_, plan, &last);
   if (last.ok()) return absl::OkStatus();  // The attempt has succeeded, or found no connection.
   const CallError error = ErrorOf(last);
-  refused_ = AttemptJudge::ExecutesNothing(error) ? caller.EndpointCount() == 1
-                                                  : FailureOfAttempt(error) == api::Failure::kFinal;
-  return refused_ ? status : absl::OkStatus();
+  const bool is_refused = AttemptJudge::ExecutesNothing(error)
+                              ? caller_.EndpointCount() == 1
+                              : FailureOfAttempt(error) == api::Failure::kFinal;
+  if (is_refused && !absl::IsCancelled(status)) failure_ = std::move(status);
+  return failure_;
 }
 
 absl::Status Acknowledger::Send(const Caller& caller, const CallPlan& plan, grpc::Status* last) {

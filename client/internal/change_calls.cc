@@ -55,13 +55,17 @@ class ChangeStream : public Subscription {
     if (!request_.name().empty()) named_.emplace(caller, request_.collection(), request_.name());
   }
 
-  absl::Status Acknowledge() override {
+  std::string Receipt() const override { return named_.has_value() ? named_->receipt() : ""; }
+
+  absl::Status Acknowledge(const std::string& receipt) override {
     if (!named_.has_value()) {
       return UnmetConditionError(
           "only a subscription with a name can be acknowledged; save its position yourself");
     }
-    return cursor_.position().empty() ? absl::OkStatus() : named_->Store(cursor_.position());
+    return named_->Mark(receipt, stream_.wait());
   }
+
+  absl::Status Flush() override { return named_.has_value() ? named_->Flush() : absl::OkStatus(); }
 
  private:
   using Event = LastingStream<SubscribeResponse>::Event;
@@ -70,8 +74,7 @@ class ChangeStream : public Subscription {
     if (!opened_) {
       if (absl::Status valid = CheckStart(request_); !valid.ok()) return valid;
     } else if (named_.has_value()) {
-      absl::Status marked = named_->Mark(cursor_.position(), stream_.wait());
-      if (!marked.ok()) return marked;
+      if (absl::Status sent = named_->SendIfDue(stream_.wait()); !sent.ok()) return sent;
     }
     while (true) {
       const absl::StatusOr<Event> event =
@@ -91,6 +94,7 @@ class ChangeStream : public Subscription {
       response->set_history(request_.history());
       // A partial response is ready only if its mark has risen.
       if (*event == Event::kResponse && ready.value_or(false)) stream_.OnProgress();
+      if (named_.has_value() && ready.value_or(false)) named_->Deliver(*response);
       if (ready.value_or(true)) return ready;
     }
   }

@@ -21,6 +21,7 @@ struct rasputin_subscription
   using Cursor::Cursor;
 
   std::shared_ptr<rasputin::client::Subscription> batches;
+  std::string receipt;  // It is that of the batch that is lent.
 };
 
 struct rasputin_watch
@@ -105,12 +106,14 @@ rasputin_error* rasputin_subscription_open(rasputin_client* client, rasputin_int
   request.set_by_key(given.by_key);
   request.set_keys_only(given.keys_only);
   if (rasputin_error* error = call.Begin()) return error;
-  const auto unpack = [keys_only = given.keys_only](const change::v1::SubscribeResponse& response,
-                                                    Lists* lists,
-                                                    std::vector<rasputin_change_batch>* batches) {
+  const auto unpack = [keys_only = given.keys_only, self = cursor.get()](
+                          const change::v1::SubscribeResponse& response, Lists* lists,
+                          std::vector<rasputin_change_batch>* batches) {
     rasputin_change_batch& batch = batches->emplace_back();
     batch.complete_to = response.complete_to();
     batch.position = response.position().c_str();
+    self->receipt = self->batches->Receipt();
+    batch.receipt = self->receipt.c_str();
     lists->Add(
         response.changes(), &batch.changes, &batch.count,
         [&](const change::v1::Change& change) { return ChangeOf(change, keys_only, lists); });
@@ -129,12 +132,14 @@ rasputin_error* rasputin_subscription_next(rasputin_subscription* subscription,
   return rasputin_subscription::Next(subscription, batch);
 }
 
-rasputin_error* rasputin_subscription_acknowledge(rasputin_subscription* subscription) noexcept {
+rasputin_error* rasputin_subscription_acknowledge(rasputin_subscription* subscription,
+                                                  const char* receipt) noexcept {
   Arguments arguments;
   arguments.NotNull(subscription, "the subscription");
+  arguments.NotNull(receipt, "the receipt");
   if (!arguments.status().ok()) return NewError(arguments.status());
   if (rasputin_error* error = subscription->call.Interruption()) return error;
-  return subscription->call.End(subscription->batches->Acknowledge(), Effect::kWrites);
+  return subscription->call.End(subscription->batches->Acknowledge(receipt), Effect::kWrites);
 }
 
 void rasputin_subscription_free(rasputin_subscription* subscription) noexcept {

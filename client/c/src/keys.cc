@@ -131,6 +131,11 @@ rasputin_error* rasputin_delete_interval(rasputin_client* client, rasputin_inter
                "a delete takes neither an expiry nor a lease");
   call.Require(given.idempotency_key == nullptr,
                "the removal of an interval is not one write, so leave the idempotency key out");
+  for (const rasputin_bytes& bound : {keys.prefix, keys.end}) {
+    call.Require(
+        bound.data == nullptr || bound.size != 0,
+        "an empty prefix or end would not limit the deletion; fill it in, or leave it null");
+  }
   txn::v1::Interval interval;
   interval.set_collection(call.Collection(given.collection));
   std::tie(*interval.mutable_start(), *interval.mutable_end()) = call.Bounds(keys);

@@ -228,7 +228,7 @@ static rasputin_error* get_many_without_room(void* unused, rasputin_transaction*
   return rasputin_transaction_get_many(transaction, NULL, &key, 1, NULL);
 }
 
-static void an_empty_position_or_name_does_not_count_as_none(void) {
+static void an_empty_position_name_or_bound_does_not_count_as_none(void) {
   const rasputin_interval keys = rasputin_prefix(key);
   const rasputin_subscription_options starts[] = {{.after_position = ""}, {.name = ""}};
   rasputin_subscription* subscription;
@@ -239,8 +239,13 @@ static void an_empty_position_or_name_does_not_count_as_none(void) {
   CHECK_REFUSED(rasputin_subscriber_create(client, "name", keys, &empty, NULL));
   CHECK_REFUSED(rasputin_subscriber_create(client, NULL, keys, NULL, NULL));
   CHECK_REFUSED(rasputin_subscriber_remove(client, NULL, "", NULL, NULL));
-  CHECK_REFUSED(rasputin_subscription_acknowledge(NULL));
+  CHECK_REFUSED(rasputin_subscription_acknowledge(NULL, "receipt"));
   CHECK(rasputin_log_reader_position(NULL) == NULL);
+  const rasputin_bytes unset = {"", 0};
+  const rasputin_interval deleted[] = {{.prefix = unset, .start = key}, {.start = key, .end = unset}};
+  for (size_t i = 0; i < 2; ++i) {
+    CHECK_REFUSED(rasputin_delete_interval(client, deleted[i], NULL, NULL));
+  }
 }
 
 static void many_gets_need_room_for_their_values(void) {
@@ -281,7 +286,7 @@ int main(void) {
   a_pipeline_refuses_without_calling_back();
   a_transaction_fails_with_its_own_error_or_its_bad_write();
   idempotency_keys_and_kept_expiries_are_never_dropped();
-  an_empty_position_or_name_does_not_count_as_none();
+  an_empty_position_name_or_bound_does_not_count_as_none();
   many_gets_need_room_for_their_values();
   a_source_cannot_claim_more_than_its_room();
   codes_and_reasons_have_names();

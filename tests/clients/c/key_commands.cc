@@ -366,9 +366,19 @@ Json RunChangeCommand(const Fields& in, Session* session) {
     session->next_item = nullptr;
     const auto batches = std::make_shared<Subscription>(client.Subscribe(in.interval(), options));
     session->subscription = batches;
-    return session->OpenShared(in, batches, ShowChanges);
+    session->receipts.clear();
+    return session->OpenShared(in, batches, [session](const ChangeBatch& batch) {
+      if (!batch.receipt.empty()) session->receipts.push_back(batch.receipt);
+      return ShowChanges(batch);
+    });
   }
-  if (in.op() == "acknowledge") return Answer(session->subscription.lock()->Acknowledge());
+  if (in.op() == "acknowledge") {
+    const std::vector<std::string>& receipts = session->receipts;
+    const std::uint64_t back = in.Number("back");
+    ChangeBatch batch;
+    if (back < receipts.size()) batch.receipt = receipts[receipts.size() - 1 - back];
+    return Answer(session->subscription.lock()->Acknowledge(batch));
+  }
   if (in.op() == "create_subscriber") {
     const SubscriberOptions options{in.call(), in.collection(), in.TextIfGiven("after")};
     return Answer(client.CreateSubscriber(in.Text("subscriber"), in.interval(), options),

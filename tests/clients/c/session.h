@@ -64,6 +64,7 @@ struct Session {
   // It gives the next item of the open iterator as an answer, or null at the end.
   std::function<Json()> next_item;
   std::weak_ptr<Subscription> subscription;  // `next_item` owns it.
+  std::vector<std::string> receipts;         // These name the batches that it has given.
   Cancellation items_cancellation;
   bool ends_unclosed = false;
 };

@@ -4,6 +4,7 @@
 #include <memory>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "client/recipes/follow_key.h"
 #include "tests/clients/cpp/commands.h"
@@ -43,18 +44,24 @@ Result Subscribe(const Invocation& call) {
     return batches->Begin();
   }
   client::Subscription* const subscription = batches.get();
+  const auto receipts = std::make_shared<std::vector<std::string>>();
   Result opened = call.Open<change::v1::SubscribeResponse>(
-      std::move(batches), [](const auto& batch, auto* items) {
+      std::move(batches),
+      [subscription, receipts, named = !request.name().empty()](const auto& batch, auto* items) {
+        if (named) receipts->push_back(subscription->Receipt());
         Json& item = items->emplace_back(Pick(batch, {"complete_to", "position"}));
         item["changes"] = Json::array();
         for (const auto& change : batch.changes()) item["changes"].push_back(ChangeJson(change));
       });
-  call.state.iterator->subscription = subscription;
+  call.state.iterator->acknowledge = [subscription, receipts](size_t back) {
+    return subscription->Acknowledge(
+        back < receipts->size() ? (*receipts)[receipts->size() - 1 - back] : "");
+  };
   return opened;
 }
 
 Result Acknowledge(const Invocation& call) {
-  return NoResult(call.state.iterator->subscription->Acknowledge());
+  return NoResult(call.state.iterator->acknowledge(NumberIn(call.command, "back")));
 }
 
 Json SubscriberJson(const change::v1::Subscriber& subscriber) {

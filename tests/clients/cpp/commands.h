@@ -52,7 +52,8 @@ struct OpenIterator {
   Fetch fetch;
   Items items{};
   absl::StatusOr<bool> goes_on = true;
-  client::Subscription* subscription = nullptr;  // `fetch` owns it.
+  // Takes the batch that lies `back` before the last one, if this is a subscription.
+  std::function<absl::Status(size_t back)> acknowledge{};
 };
 
 // Collects what the library logs. Thread-safe.

@@ -35,6 +35,9 @@ typedef struct rasputin_change_batch {
   uint64_t complete_to;
   // Save this text, and pass it as `after_position` to go on behind the batch [L-44].
   const char* position;
+  // With a `name`, this text names the batch for rasputin_subscription_acknowledge. Copy it if you
+  // ask for further batches before this one is processed.
+  const char* receipt;
 } rasputin_change_batch;
 
 // Delivers every change of an interval once.
@@ -69,15 +72,16 @@ RASPUTIN_NODISCARD rasputin_error* rasputin_subscription_open(
     rasputin_client* client, rasputin_interval keys, const rasputin_subscription_options* options,
     rasputin_subscription** subscription) RASPUTIN_NOEXCEPT;
 // Waits for the next batch, and lends it until the next call. The first one is empty and says where
-// the subscription starts. While nothing changes, an empty one comes every few seconds. With a
-// `name`, the call marks the former batch as processed, and the cluster learns that once a second.
+// the subscription starts. While nothing changes, an empty one comes every few seconds.
 RASPUTIN_NODISCARD rasputin_error* rasputin_subscription_next(
     rasputin_subscription* subscription, const rasputin_change_batch** batch) RASPUTIN_NOEXCEPT;
-// Marks the last batch as processed, and waits until its position is stored. It needs a `name`.
+// Marks a batch and all earlier ones as processed [L-45]. It needs a `name`. The cluster learns of
+// that about once a second. Changes that are not marked come again in the next subscription.
 // FAILED_PRECONDITION means that another subscription has taken the name over.
 RASPUTIN_NODISCARD rasputin_error* rasputin_subscription_acknowledge(
-    rasputin_subscription* subscription) RASPUTIN_NOEXCEPT;
-// Ends and frees a subscription. With a `name`, it first tries once to store what was marked.
+    rasputin_subscription* subscription, const char* receipt) RASPUTIN_NOEXCEPT;
+// Ends and frees a subscription. With a `name`, it first stores a mark that is left. That can take
+// as long as a write. If it fails, those changes come again.
 void rasputin_subscription_free(rasputin_subscription* subscription) RASPUTIN_NOEXCEPT;
 
 // A subscriber whose position the cluster stores.

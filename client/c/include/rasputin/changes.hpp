@@ -40,6 +40,8 @@ struct ChangeBatch {
   std::uint64_t complete_to = 0;
   // Save it, and pass it as `after` to go on behind the batch [L-44].
   std::string position{};
+  // It names the batch for Subscription::Acknowledge.
+  std::string receipt{};
 };
 
 // The options of a subscription. See rasputin_subscription_options.
@@ -56,13 +58,14 @@ struct SubscriptionOptions {
   bool previous = false;
 };
 
-// The batches of a subscription. With a `name`, asking for one marks the former one as processed,
-// so a batch at which a loop is left comes again [L-45].
+// The batches of a subscription. With a `name`, changes come again in the next subscription
+// unless the program acknowledges them [L-45].
 class Subscription : public Range<ChangeBatch> {
  public:
-  // Marks the last batch as processed, and waits until its position is stored.
-  Status Acknowledge() {
-    return opened() ? detail::Check(rasputin_subscription_acknowledge(handle_.get())) : opened();
+  // Marks a batch and all earlier ones as processed. See rasputin_subscription_acknowledge.
+  Status Acknowledge(const ChangeBatch& batch) {
+    if (!opened()) return opened();
+    return detail::Check(rasputin_subscription_acknowledge(handle_.get(), batch.receipt.c_str()));
   }
 
  private:
@@ -143,7 +146,7 @@ inline Change From(const rasputin_change& in) {
 }
 
 inline ChangeBatch From(const rasputin_change_batch& in) {
-  return {AllFrom<Change>(in.changes, in.count, From), in.complete_to, in.position};
+  return {AllFrom<Change>(in.changes, in.count, From), in.complete_to, in.position, in.receipt};
 }
 
 inline Subscriber From(const rasputin_subscriber& in) {

@@ -104,8 +104,9 @@ RASPUTIN_NODISCARD rasputin_error* rasputin_add(rasputin_client* client, rasputi
                                                 const rasputin_write_options* options,
                                                 int64_t* sum) RASPUTIN_NOEXCEPT;
 // Removes the keys of an interval that were written before the call [L-43]. It must have a prefix,
-// a start or an end. `count` gets their number, and may be null. The timeout applies to each step.
-// After any error some keys may be gone; repeat the call.
+// a start or an end. An empty prefix or end is refused unless its `data` is null. `count` gets
+// the number of keys, and may be null. The timeout applies to each step. After any error some keys
+// may be gone; repeat the call.
 RASPUTIN_NODISCARD rasputin_error* rasputin_delete_interval(rasputin_client* client,
                                                             rasputin_interval keys,
                                                             const rasputin_write_options* options,

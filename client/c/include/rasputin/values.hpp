@@ -140,7 +140,8 @@ inline rasputin_call_options ToC(const CallOptions& call) {
 }
 
 inline rasputin_interval ToC(const Interval& keys) {
-  return {Bytes(keys.prefix), Bytes(keys.start), Bytes(keys.end)};
+  const auto bound = [](const std::string& key) { return key.empty() ? rasputin_bytes{} : Bytes(key); };
+  return {bound(keys.prefix), bound(keys.start), bound(keys.end)};
 }
 
 inline rasputin_condition ToC(const Condition& condition) {

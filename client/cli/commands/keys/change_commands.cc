@@ -252,10 +252,15 @@ absl::Status SubscribeByName(const Context& context, const change::v1::Subscribe
     }
   });
   auto changes = Client(options).OpenSubscription(request, wait);
-  absl::Status status =
-      changes->ForEach([printer](const auto& one) { return printer->Print(one); });
+  absl::Status acknowledged;
+  absl::Status status = changes->ForEach([&](const auto& batch) {
+    const bool goes_on = printer->Print(batch);
+    if (context.streams.out->good()) acknowledged = changes->Acknowledge(changes->Receipt());
+    return goes_on && acknowledged.ok();
+  });
   if (ended.cancelled()) status = absl::OkStatus();
-  if (status.ok() && context.streams.out->good()) status = changes->Acknowledge();
+  status.Update(acknowledged);
+  status.Update(changes->Flush());
   changes.reset();
   ended.Cancel();
   watcher.join();
