@@ -735,8 +735,9 @@ TEST_F(OneRange, AnExpiryWaitsForALockAndSparesAKeyThatWasSetAgain) {
     lock.key = lock.row_key = key;
     bench_.locks.Add(std::move(lock));
   }
+  bench_.Commit();
   const absl::Cord found =
-      GarbagePass::TakeExpired(bench_.Scope(range_), bench_.now += 200 * kMs).command;
+      GarbagePass().Next(bench_.Scope(range_), *bench_.engine, 1, bench_.now += 200 * kMs)->command;
   bench_.Put(range_, "renewed", 60'000);
   bench_.reported.clear();
   bench_.Close(range_, found);
