@@ -242,7 +242,8 @@ static void an_empty_position_name_or_bound_does_not_count_as_none(void) {
   CHECK_REFUSED(rasputin_subscription_acknowledge(NULL, "receipt"));
   CHECK(rasputin_log_reader_position(NULL) == NULL);
   const rasputin_bytes unset = {"", 0};
-  const rasputin_interval deleted[] = {{.prefix = unset, .start = key}, {.start = key, .end = unset}};
+  const rasputin_interval deleted[] = {{.prefix = unset, .start = key},
+                                       {.start = key, .end = unset}};
   for (size_t i = 0; i < 2; ++i) {
     CHECK_REFUSED(rasputin_delete_interval(client, deleted[i], NULL, NULL));
   }

@@ -140,7 +140,9 @@ inline rasputin_call_options ToC(const CallOptions& call) {
 }
 
 inline rasputin_interval ToC(const Interval& keys) {
-  const auto bound = [](const std::string& key) { return key.empty() ? rasputin_bytes{} : Bytes(key); };
+  const auto bound = [](const std::string& key) {
+    return key.empty() ? rasputin_bytes{} : Bytes(key);
+  };
   return {bound(keys.prefix), bound(keys.start), bound(keys.end)};
 }
 
