@@ -156,7 +156,12 @@ class Desk(contextlib.ExitStack):
             # The output is a pipe here, for which CHANGELOG.md says to add this flag.
             typed = re.sub(r"rasputin log read .*--group \S+", r"\g<0> --at-most-once",
                            "".join(prompt.findall(example.text)))
+            # It also says to pass a version like this, and that each mark ends with a position.
+            typed = re.sub(r"(rasputin subscribe .*--after) ", r"\1-version ", typed)
             _, output = self._type(typed)
+            output = re.sub(r"(?m)^(mark\t\d+)\t\S+$", r"\1", output)
+            # The JSON of a log's record has gained this field.
+            output = re.sub(r'(?m)^(\{"partition":.*)"position":"[^"]*",', r"\1", output)
             is_right = _words(output) == _words(prompt.sub("", example.text))
         self._note(example, is_right, output)
 
