@@ -62,6 +62,8 @@ def _catch_up(driver, count, **fields):
         got = driver.call("next", count=1)
         assert not got.error, got.error
         seen += len(got["items"][0].changes or [])
+        if "subscriber" in fields:
+            driver.call("acknowledge")
     driver.call("stop")
     return seen
 

@@ -7,6 +7,7 @@ import pytest
 
 import rasputin
 from rasputin import _protocol
+from rasputin.aio import subscription
 from rasputin.aio._commits import RunCommits
 
 
@@ -49,26 +50,59 @@ def test_an_operation_names_the_call_that_takes_an_option(client):
 
 def test_only_an_open_subscription_with_a_name_acknowledges(client):
     with client.subscribe() as batches, pytest.raises(rasputin.FailedPreconditionError):
-        batches.acknowledge()
+        batches.acknowledge(next(batches))
     with client.subscribe(prefix="flood", name="closed") as batches:
-        next(batches)
+        _, batch = next(batches), next(batches)
     with pytest.raises(rasputin.ClosedError):
-        batches.acknowledge()
-    assert client.get("closed").version == 0
+        batches.acknowledge(batch)
+    assert client.get("closed").version == 1
 
 
-def test_a_failed_handler_leaves_its_batch_unacknowledged(client):
-    with pytest.raises(KeyError), client.subscribe(prefix="flood", name="handler") as batches:
-        for batch in batches:
-            if batch.complete_to == 4:
-                raise KeyError
+def test_a_batch_of_another_subscription_is_refused(client):
+    with client.subscribe(prefix="flood", name="former") as former:
+        _, foreign = next(former), next(former)
+    with client.subscribe(prefix="flood", name="former") as batches:
+        next(batches), next(batches)
+        for batch in (foreign, rasputin.ChangeBatch((), 2, "2")):
+            with pytest.raises(rasputin.InvalidArgumentError, match="another subscription"):
+                batches.acknowledge(batch)
+        with pytest.raises(TypeError, match="ChangeBatch"):
+            batches.acknowledge(foreign.position)
+    assert client.get("former").version == 1
+
+
+def test_a_loop_that_goes_on_behind_a_failed_batch_does_not_acknowledge_it(client):
+    with client.subscribe(prefix="flood", name="handler") as batches:
+        for _ in range(2):
+            with pytest.raises(KeyError):
+                for batch in batches:
+                    if batch.complete_to >= 4:
+                        raise KeyError
+                    batches.acknowledge(batch)
     assert client.get("handler").version == 3
+
+
+def test_a_refusal_in_another_task_ends_the_wait_of_the_reader(endpoint, monkeypatch):
+    async def main():
+        async with (
+            rasputin.aio.Client(endpoint) as client,
+            client.subscribe(name="denied") as batches,
+        ):
+            batch = await anext(batches)
+            reader = asyncio.ensure_future(anext(batches))
+            await asyncio.sleep(0)
+            monkeypatch.setattr(subscription, "_ACKNOWLEDGE_EVERY_SECONDS", 0)
+            for call in (batches.acknowledge(batch), reader):
+                with pytest.raises(rasputin.PermissionDeniedError):
+                    await call
+
+    monkeypatch.setattr(subscription, "_ACKNOWLEDGE_EVERY_SECONDS", 3600)
+    asyncio.run(main())
 
 
 def test_a_refusal_at_the_end_is_raised_but_hides_no_error_of_the_block(client):
     for own, raised in ((None, rasputin.PermissionDeniedError), (KeyError, KeyError)):
-        with pytest.raises(raised), client.subscribe(prefix="flood", name="denied") as batches:
-            next(batches), next(batches)
+        with pytest.raises(raised), client.subscribe(prefix="flood", name="denied"):
             if own:
                 raise own
 

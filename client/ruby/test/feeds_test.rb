@@ -14,18 +14,26 @@ module Rasputin
       end
     end
 
-    def test_a_block_that_is_left_has_not_processed_its_batch
-      @client.subscribe(name: "breaks") { |batch| break if batch.position == "4" }
+    def test_a_block_that_raises_stores_only_what_it_has_acknowledged
       assert_raises(IOError) do
-        @client.subscribe(name: "raises") { |batch| raise IOError if batch.position == "4" }
+        @client.subscribe(name: "raises") do |batch|
+          raise IOError if batch.position == "5"
+
+          batch.acknowledge if batch.position == "3"
+        end
       end
-      assert_equal %w[3 3], [stored("breaks"), stored("raises")]
+      assert_equal "3", stored("raises")
+    end
+
+    def test_reading_ahead_acknowledges_no_change
+      @client.subscribe(name: "slices").each_slice(4).first
+      assert_equal "1", stored("slices")
     end
 
     def test_a_batch_is_acknowledged_within_its_block_or_after_it
       @client.subscribe(name: "within") { |batch| break batch.acknowledge if batch.position == "4" }
-      @client.subscribe(name: "after").first.acknowledge
-      assert_equal %w[4 1], [stored("within"), stored("after")]
+      @client.subscribe(name: "after").first(3).reverse_each(&:acknowledge)
+      assert_equal %w[4 3], [stored("within"), stored("after")]
       assert_raises(FailedPreconditionError) { @client.subscribe.first.acknowledge }
     end
 

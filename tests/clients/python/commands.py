@@ -1,5 +1,6 @@
 """The driver's commands. Each is a method that takes the command's fields as arguments."""
 
+import collections
 import contextlib
 
 import google.protobuf
@@ -147,10 +148,16 @@ class Commands:
 
     async def subscribe(self, subscriber=None, **options):
         batches = await self._client.subscribe(name=subscriber, **options)
-        await self._open(batches, wire.with_position)
+        given = self._batches = collections.deque(maxlen=100 if subscriber else 1)
 
-    async def acknowledge(self, **options):
-        await self._cursor.acknowledge(**options)
+        def convert(batch):
+            given.append(batch)
+            return wire.with_position(batch)
+
+        await self._open(batches, convert)
+
+    async def acknowledge(self, back=0):
+        await self._cursor.acknowledge(self._batches[-1 - back])
 
     async def create_subscriber(self, subscriber, **options):
         return wire.subscriber(await self._client.create_subscriber(subscriber, **options))

@@ -184,13 +184,34 @@ def takes_an_empty_position_for_now():
     replace(_arguments, "position")(lambda right, given: given and right(given))
 
 
-@caught_by("a_batch_comes_again_unless_the_program_has_got_past_it")
-def closing_acknowledges_the_batch_in_hand():
-    @replace(subscription.Subscription, "close")
-    def _(right, batches):
-        if batches._progress and not batches._scope.ended:
-            batches.acknowledge()
-        right(batches)
+@caught_by("a_batch_comes_again_until_the_program_acknowledges_it")
+def asking_for_a_batch_marks_the_former_one():
+    @replace(subscription._Progress, "next")
+    def _(right, progress):
+        for batch in getattr(progress, "in_hand", ()):
+            progress.mark(batch)
+        progress.in_hand = right(progress)
+        return progress.in_hand
+
+
+@caught_by("a_program_that_reads_ahead_acknowledges_an_earlier_batch")
+def acknowledges_the_newest_batch():
+    given = []
+
+    @replace(subscription._Progress, "_issue")
+    def _(right, progress, batch):
+        given.append(right(progress, batch))
+        return given[-1]
+
+    replace(subscription.Subscription, "acknowledge")(lambda right, own, _: right(own, given[-1]))
+
+
+@caught_by("an_empty_batch_is_marked_only_if_all_earlier_changes_are")
+def marks_each_empty_batch():
+    @replace(subscription._Progress, "_issue")
+    def _(right, progress, batch):
+        progress._changed = 0
+        return right(progress, batch)
 
 
 @caught_by("a_broken_subscription_keeps_its_name")
@@ -204,9 +225,16 @@ def subscription_resumes_without_its_name():
 @caught_by("a_refused_acknowledgement_ends_the_subscription")
 def hides_a_refused_acknowledgement():
     @replace(subscription._Progress, "offer_mark")
-    def _(right, progress, scope):
+    def _(right, progress):
         with contextlib.suppress(rasputin.RasputinError):
-            right(progress, scope)
+            right(progress)
+
+
+@caught_by("a_deletion_refuses_an_empty_prefix_or_end_beside_another_bound")
+def deletion_takes_an_empty_prefix_for_none():
+    @replace(_key_calls.KeyCalls, "delete_interval")
+    def _(right, client, prefix=None, **options):
+        return right(client, prefix=prefix or None, **options)
 
 
 @caught_by("a_broken_count_goes_on_at_its_resume_key")

@@ -35,7 +35,7 @@ _OPERATIONS = {
     "atomic_add": rasputin.Add,
 }
 _RENAMED = {"value_or_none": "value", "indexes": "cells"}
-_LEFT_OUT = {"position", "user", "_history"}
+_LEFT_OUT = {"position", "user", "_history", "_receipt"}
 
 
 def arguments(command):

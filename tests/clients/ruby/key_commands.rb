@@ -90,10 +90,14 @@ module KeyCommands
   def subscribe(command)
     options = command.options(:prefix, :after, :after_version, :by_key, :keys_only, :previous,
                               name: :subscriber)
-    iterate(@client.subscribe(**options)) { @batch = _1 }
+    @batches = []
+    iterate(@client.subscribe(**options)) do |batch|
+      @batches = [*@batches.last(options[:name] ? 100 : 0), batch]
+      batch
+    end
   end
 
-  def acknowledge(command) = @batch.acknowledge(**command.within)
+  def acknowledge(command) = @batches.fetch(-1 - command[:back].to_i).acknowledge
 
   def create_subscriber(command)
     subscriber(@client.create_subscriber(command[:subscriber], **command.options(:prefix, :after)))

@@ -82,6 +82,15 @@ def each_call_of_a_deletion_has_a_number_and_the_whole_timeout(s):
     assert numbers == sorted(set(numbers)) and all(numbers), numbers
 
 
+# In these languages, an empty bound is the same as none.
+@scenario(without=("go", "c", "cpp"))
+def a_deletion_refuses_an_empty_prefix_or_end_beside_another_bound(s):
+    for fields in (dict(prefix=b"", start=s.prefix), dict(prefix=b"", end=s.key + b"z"),
+                   dict(start=s.prefix, end=b""), dict(prefix=s.prefix, end=b"")):
+        s.refused("INVALID_ARGUMENT", "delete_interval", collection="missing", **fields)
+    same(s.calls(DELETE), [])
+
+
 @scenario
 def a_failed_deletion_says_whether_keys_may_be_gone(s):
     s.put(s.key)

@@ -22,19 +22,29 @@ def write(s, named, value):
     s.put(s.key, value, collection=named["collection"])
 
 
-def next_values(s):
-    return [change.value for change in changes(s, 1)]
+def next_values(s, count=1):
+    return [change.value for change in changes(s, count)]
 
 
-def subscribe_to_endless_batches(s):
+def subscribe_to_endless_batches(s, with_changes):
+    """The batch of version N has the position pN. Only these versions have a change."""
+    def batch(version):
+        return mark(version, changes=[dict(key=s.key, version=version)] * (version in with_changes))
+
     def batches(call):
         first = mark_of(call.request) or 1
-        return answer(*map(mark, range(first, 100)), then=hang)(call)
+        return answer(*map(batch, range(first, 100)), then=hang)(call)
 
     s.node_in_use()
     s.always(SUBSCRIBE, batches)
     s.always(ACKNOWLEDGE, answer({}))
     s.call("subscribe", prefix=s.prefix, subscriber="mailer")
+
+
+def begin_again(s, named, count=1):
+    s.call("stop")
+    s.call("subscribe", **named)
+    return next_values(s, count)
 
 
 def acknowledged(s):
@@ -75,21 +85,34 @@ def a_name_excludes_another_start(s):
 
 
 @scenario
-def a_batch_comes_again_unless_the_program_has_got_past_it(s):
-    def begin_again():
-        s.call("stop")
-        s.call("subscribe", **named)
-        return next_values(s)
-
+def a_batch_comes_again_until_the_program_acknowledges_it(s):
     named = create(s)
     write(s, named, b"a")
-    same([begin_again(), begin_again()], [[b"a"]] * 2)
-    s.on(ACKNOWLEDGE, faults.executed(faults.broken), refuse("NOT_LEADER"))
-    s.call("acknowledge")
+    same([begin_again(s, named), begin_again(s, named)], [[b"a"]] * 2)
+    time.sleep(1.1)
     write(s, named, b"b")
-    same(begin_again(), [b"b"])
+    same(next_values(s), [b"b"])
+    same(begin_again(s, named, 2), [b"a", b"b"])
+    s.on(ACKNOWLEDGE, faults.broken, refuse("NOT_LEADER"))
+    s.call("acknowledge")
     write(s, named, b"c")
-    same([next_values(s), begin_again()], [[b"c"]] * 2)
+    same(begin_again(s, named), [b"c"])
+
+
+@scenario
+def a_program_that_reads_ahead_acknowledges_an_earlier_batch(s):
+    named = create(s)
+    write(s, named, b"a")
+    same(begin_again(s, named), [b"a"])
+    ahead = 0
+    for value in (b"b", b"c"):
+        write(s, named, value)
+        ahead += 1
+        while not s.take(1)[0].changes:
+            ahead += 1
+            assert ahead < 40, "the change does not come"
+    s.call("acknowledge", back=ahead)
+    same(begin_again(s, named, 2), [b"b", b"c"])
 
 
 @scenario
@@ -124,6 +147,7 @@ def a_subscription_ends_when_another_takes_its_name(s):
         if breaks:
             s.calls(SUBSCRIBE)[-1].node.relay.cut()
         else:
+            time.sleep(1.1)
             s.refused("FAILED_PRECONDITION", "acknowledge")
         s.check_refused("FAILED_PRECONDITION", s.call("next", count=100))
         s.driver.ask("stop")
@@ -132,29 +156,57 @@ def a_subscription_ends_when_another_takes_its_name(s):
 
 
 @scenario
-def processed_batches_are_acknowledged_once_a_second_and_at_the_end(s):
-    subscribe_to_endless_batches(s)
-    s.take(1)
+def marks_are_sent_once_a_second_and_at_the_end(s):
+    subscribe_to_endless_batches(s, with_changes=range(2, 100))
+    s.take(2)
     time.sleep(1.1)
-    same(acknowledged(s), [])
     s.on(ACKNOWLEDGE, refuse("NOT_LEADER"))
-    began = time.monotonic()
+    began, earlier = time.monotonic(), len(acknowledged(s))
+    s.call("acknowledge")
+    same(acknowledged(s)[earlier:], ["p2"])
+    time.sleep(1.1)
     s.take(1)
-    same(acknowledged(s), ["p1"])
-    *_, processed, _ = s.take(40)
-    assert len(acknowledged(s)) <= 2 + time.monotonic() - began, acknowledged(s)
+    same(acknowledged(s)[earlier:], ["p2", "p2"])
+    for _ in range(40):
+        (processed,) = s.take(1)
+        s.call("acknowledge")
+    assert len(acknowledged(s)) - earlier <= 1 + time.monotonic() - began, acknowledged(s)
+    s.call("acknowledge", back=5)
+    s.take(2)
     s.call("stop")
     same(acknowledged(s)[-1], processed.position)
     same({request.name for request in s.requests(ACKNOWLEDGE)}, {"mailer"})
 
 
 @scenario
+def an_empty_batch_is_marked_only_if_all_earlier_changes_are(s):
+    def stored_at_next_batch():
+        time.sleep(1.1)
+        s.take(1)
+        return int(acknowledged(s)[-1][1:])
+
+    subscribe_to_endless_batches(s, with_changes=(3, 7))
+    s.take(5)
+    same(stored_at_next_batch(), 2)
+    s.take(2)
+    s.call("acknowledge", back=5)
+    s.take(2)
+    assert 3 <= stored_at_next_batch() < 7, acknowledged(s)
+    s.call("acknowledge", back=4)
+    s.take(2)
+    assert stored_at_next_batch() >= 13, acknowledged(s)
+
+
+@scenario
 def a_refused_acknowledgement_ends_the_subscription(s):
-    subscribe_to_endless_batches(s)
-    s.always(ACKNOWLEDGE, refuse("PERMISSION_DENIED"))
-    s.take(1)
-    time.sleep(1.1)
-    got = s.call("next", count=1)
-    assert faults.MESSAGE in s.check_refused("PERMISSION_DENIED", got).message, got
-    s.driver.ask("stop")
-    assert s.calls(SUBSCRIBE)[-1].ended.wait(8), "the call is still open"
+    for with_changes in ((), (2,)):
+        subscribe_to_endless_batches(s, with_changes)
+        s.take(2)
+        s.always(ACKNOWLEDGE, refuse("PERMISSION_DENIED"))
+        time.sleep(1.1)
+        if with_changes:
+            s.refused("PERMISSION_DENIED", "acknowledge")
+        got = s.call("next", count=2)
+        assert faults.MESSAGE in s.check_refused("PERMISSION_DENIED", got).message, got
+        s.driver.ask("stop")
+        assert s.calls(SUBSCRIBE)[-1].ended.wait(8), "the call is still open"

@@ -5,7 +5,7 @@ since 1970.
 """
 
 import datetime
-from dataclasses import dataclass, fields
+from dataclasses import dataclass, field, fields
 
 from rasputin.errors import ValueOmittedError
 
@@ -53,7 +53,7 @@ class Entry:
 
 
 _set_key, _set_value, _set_version, _set_expires, _set_lease = (
-    getattr(Entry, field.name).__set__ for field in fields(Entry)
+    getattr(Entry, one.name).__set__ for one in fields(Entry)
 )
 
 
@@ -75,7 +75,7 @@ class SetResult:
 
 
 _set_written_version, _set_early = (
-    getattr(SetResult, field.name).__set__ for field in fields(SetResult)
+    getattr(SetResult, one.name).__set__ for one in fields(SetResult)
 )
 
 
@@ -215,6 +215,8 @@ class ChangeBatch:
     changes: tuple[Change, ...]
     complete_to: int
     position: str
+    # With a name, this identifies the subscription, and has the number of the batch in it.
+    _receipt: tuple[int, int] = field(default=(-1, 0), repr=False, compare=False)
 
 
 @dataclass(frozen=True, slots=True)

@@ -172,16 +172,17 @@ module Rasputin
       initialize(changes:, complete_to:, position:)
     end
 
-    # Marks this batch of a named subscriber, and all before it, as processed. It returns when the
-    # cluster has stored that, and is safe to repeat.
+    # Marks this batch of a named subscriber, and all before it, as processed. Any thread may call
+    # it. The mark is stored about once a second, and when the subscription ends. After that end,
+    # this call stores it at once.
     # @return [nil]
     # @raise [FailedPreconditionError] if another subscription has taken the name over
-    def acknowledge(timeout: nil)
+    def acknowledge
       unless @receipt
         raise Internal::Failure.unmet("only a batch of a named subscriber can be acknowledged; " \
                                       "subscribe with a name, or save the position").to_error
       end
-      @receipt.acknowledge(timeout)
+      @receipt.acknowledge
       nil
     end
   end

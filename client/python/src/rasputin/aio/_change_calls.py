@@ -59,7 +59,7 @@ class ChangeCalls:
             after_version: Begins above the version of a snapshot. Do not save a version to resume
                 with it, because another cluster would accept it.
             name: Goes on where this subscriber has stopped; see `create_subscriber`. The keys must
-                be the same as there.
+                be the same as there. Call `Subscription.acknowledge` for each processed batch.
             previous: Each change also has what its key held before.
             by_key: Only the changes of each key are in order, and those above `complete_to` may
                 come again.

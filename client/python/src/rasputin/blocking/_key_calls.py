@@ -215,6 +215,8 @@ class KeyCalls:
         and the call can be repeated. An empty prefix is refused; `start=b"\0"` means all keys.
         """
         first, last = arguments.interval(prefix, start, end)
+        if prefix is not None and not arguments.as_bytes(prefix):
+            raise InvalidArgumentError("prefix is empty, and all keys have that; give a longer one")
         if not (first or last):
             raise InvalidArgumentError(r'give a prefix, start or end; start=b"\0" deletes all keys')
         if b"" < last <= first:

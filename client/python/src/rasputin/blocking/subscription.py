@@ -2,10 +2,12 @@
 """A subscription, and the acknowledgements of one that has a name [L-45]."""
 
 import contextlib
+import dataclasses
+import secrets
+import threading
 import time
 
 from rasputin import _protocol as protocol
-from rasputin._arguments import Duration
 from rasputin._failure import Repeat
 from rasputin._protocol import Message
 from rasputin._signatures import checked
@@ -13,9 +15,8 @@ from rasputin.blocking._caller import Caller, encode
 from rasputin.blocking._changes import Batches
 from rasputin.blocking._feed import Feed
 from rasputin.blocking._nodes import Link
-from rasputin.blocking._scope import Scope
 from rasputin.blocking.cursor import LiveCursor
-from rasputin.errors import FailedPreconditionError, RasputinError
+from rasputin.errors import FailedPreconditionError, InvalidArgumentError, RasputinError
 from rasputin.results import ChangeBatch
 
 _ACKNOWLEDGE_EVERY_SECONDS = 1.0
@@ -29,36 +30,55 @@ class _Progress:
         self._feed = feed
         self._batches = Batches(feed)
         self._timeout = timeout
-        # These are the positions of the program's batch, of the last one that it has processed,
-        # and of the last one that the cluster has confirmed.
-        self._in_hand = self._marked = self._stored = ""
+        self._identity = secrets.randbits(64)
+        # Batches are numbered from 1. These are the last one, the last one with changes, and the
+        # last one that the cluster has confirmed.
+        self._given = self._changed = self._stored = 0
+        # This is the number and the position of the newest marked batch.
+        self._mark = 0, ""
+        self._marking = threading.Lock()
         self._sent_at = time.monotonic()
 
     def next(self) -> list[ChangeBatch]:
-        """A cursor calls this only when the program asks for more than it has been given."""
-        self._marked = self._in_hand
-        if time.monotonic() - self._sent_at >= _ACKNOWLEDGE_EVERY_SECONDS:
-            self.offer_mark(self._feed.scope)
-        batches = self._batches.next()
-        if batches:
-            self._in_hand = batches[-1].position
-        return batches
+        """Returns the next batch, if a response completes one."""
+        self.offer_mark()
+        return [self._issue(batch) for batch in self._batches.next()]
 
-    def acknowledge(self, timeout: Duration | None) -> None:
-        """Marks the batch in hand, and stores its position."""
-        position = self._marked = self._in_hand
-        if position:
-            request, scope = self._begin_call(position), self._feed.scope
-            seconds = self._timeout if timeout is None else timeout
-            self._caller.call(protocol.ACKNOWLEDGE, request, seconds, write=True, scope=scope)
-            self._stored = position
+    def _issue(self, batch: ChangeBatch) -> ChangeBatch:
+        self._given += 1
+        batch = dataclasses.replace(batch, _receipt=(self._identity, self._given))
+        if batch.changes:
+            self._changed = self._given
+        elif self._mark[0] >= self._changed:
+            self.mark(batch)
+        return batch
 
-    def offer_mark(self, scope: Scope) -> None:
-        """Tries once to store the mark. Raises only an error that no repeat would cure."""
-        position = self._marked
-        if position == self._stored:
+    def mark(self, batch: ChangeBatch) -> None:
+        """Notes that this batch and all earlier ones are processed."""
+        if not isinstance(batch, ChangeBatch):
+            raise TypeError(f"batch must be a ChangeBatch, not {type(batch).__name__}")
+        identity, number = batch._receipt
+        if identity != self._identity:
+            raise InvalidArgumentError(
+                "the batch is from another subscription; acknowledge it there, or let it come again"
+            )
+        with self._marking:
+            self._mark = max(self._mark, (number, batch.position))
+
+    def store_mark(self) -> None:
+        """Stores a mark that is left, like any other write."""
+        number, position = self._mark
+        if number > self._stored:
+            request = self._request(position)
+            self._caller.call(protocol.ACKNOWLEDGE, request, self._timeout, write=True)
+
+    def offer_mark(self) -> None:
+        """Tries once to store a mark that is due. Raises only an error that no repeat cures."""
+        (number, position), now = self._mark, time.monotonic()
+        if number <= self._stored or now - self._sent_at < _ACKNOWLEDGE_EVERY_SECONDS:
             return
-        encoded = encode(self._begin_call(position))
+        self._sent_at = now
+        encoded, scope = encode(self._request(position)), self._feed.scope
 
         def attempt(link: Link, seconds: float) -> bytes:
             return link.call(scope, protocol.ACKNOWLEDGE.path, encoded, seconds)
@@ -67,13 +87,13 @@ class _Progress:
         attempts.single = attempts.watched = True
         try:
             self._caller.run_at_once(attempts, attempt, scope)
-            self._stored = position
+            self._stored = max(self._stored, number)
         except RasputinError:
             if attempts.last is not None and attempts.last.verdict.repeat is Repeat.NO:
                 raise
 
-    def _begin_call(self, position: str) -> Message:
-        self._sent_at, subscribed = time.monotonic(), self._feed.request
+    def _request(self, position: str) -> Message:
+        subscribed = self._feed.request
         return protocol.ACKNOWLEDGE.request(
             collection=subscribed.collection, name=subscribed.name, position=position
         )
@@ -83,10 +103,10 @@ class _Progress:
 class Subscription(LiveCursor[ChangeBatch]):
     """An endless iterator over batches of changes.
 
-    With a name, asking for a batch marks the former one as processed. The cluster learns of that
-    about once a second, and when the subscription is closed, so use it in a `with` block. The batch
-    in hand comes again in the next subscription, unless the program calls `acknowledge`. If another
-    subscription takes the name, this one ends with `FailedPreconditionError`.
+    With a name, call `acknowledge` for each batch that you have processed. All other changes come
+    again in the next subscription. The cluster learns of your progress about once a second, and
+    when the subscription is closed, so use it in a `with` block. If another subscription takes the
+    name, this one ends with `FailedPreconditionError`.
     """
 
     def __init__(self, caller: Caller, request: Message, timeout: float) -> None:
@@ -96,8 +116,12 @@ class Subscription(LiveCursor[ChangeBatch]):
         from_now = not (request.name or request.position or request.after)
         super().__init__(feed.scope, (self._progress or Batches(feed)).next, from_now=from_now)
 
-    def acknowledge(self, *, timeout: Duration | None = None) -> None:
-        """Stores that the batch in hand is processed, so that it does not come again."""
+    def acknowledge(self, batch: ChangeBatch) -> None:
+        """Marks this batch and all earlier ones as processed.
+
+        Any thread or task may call it while the subscription is open. It waits for the cluster at
+        most once a second, so after a crash the batches of the last second can come again.
+        """
         if self._progress is None:
             raise FailedPreconditionError(
                 "only a subscription with a name can acknowledge; pass one, or save the `position` "
@@ -106,14 +130,21 @@ class Subscription(LiveCursor[ChangeBatch]):
         if self._failure is not None:
             raise self._failure
         self._check_usable()
-        self._progress.acknowledge(timeout)
+        self._progress.mark(batch)
+        try:
+            self._progress.offer_mark()
+        except RasputinError as error:
+            if not self._finished:
+                self._failure = error
+                self.close()
+            raise
 
     def close(self) -> None:
-        """Ends the subscription. With a name, it tries once to store what was processed."""
+        """Ends the subscription. With a name, it stores what was acknowledged."""
         is_first = not self._finished and self._failure is None and not self._scope.inherited
         super().close()
         if is_first and self._progress is not None and not self._caller.scope.ended:
-            self._progress.offer_mark(self._caller.scope)
+            self._progress.store_mark()
 
     def __exit__(self, *ending: object) -> None:
         # A block that ends with an error of its own keeps that one.

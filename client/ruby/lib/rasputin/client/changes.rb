@@ -20,9 +20,8 @@ module Rasputin
       # @param after_version [Integer, nil] begins above a version, such as that of a snapshot
       # @param name [String, nil] goes on behind the stored position of a subscriber that
       #   {#create_subscriber} has made with the same interval, and takes the name over from any
-      #   earlier subscription. Asking for a batch marks the former one as processed, so do not read
-      #   ahead, as +each_slice+ does. The mark is stored about once a second, and at the end. The
-      #   last batch comes again, unless you call {ChangeBatch#acknowledge}.
+      #   earlier subscription. Call {ChangeBatch#acknowledge} for each batch that you have
+      #   processed, because all other changes come again.
       # @param by_key [Boolean] orders only the changes of each key, and may then repeat some
       # @param keys_only [Boolean] leaves the values out
       # @param previous [Boolean] gives each change what its key held before

@@ -102,9 +102,9 @@ module Rasputin
         Internal::Arguments.no_block(block)
         fields = Internal::Interval.fields(collection:, prefix:, start:, stop:)
         bounds = fields.values_at(:start, :end)
-        if bounds.all?(&:empty?)
-          Internal::Arguments.refuse("pass prefix, start or stop; to delete all keys, drop " \
-                                     "their collection")
+        if bounds.all?(&:empty?) || (prefix && Internal::Arguments.bytes(prefix, :prefix).empty?)
+          Internal::Arguments.refuse("pass a prefix that is not empty, or else start or stop; to " \
+                                     "delete all keys, drop their collection")
         end
         timeout = @transport.timeout(timeout)
         Internal::Interval.empty?(*bounds) ? 0 : delete_in_steps(fields, timeout)

@@ -10,7 +10,7 @@ module Rasputin
 
       # It stands for one batch. The numbers begin with 1.
       Receipt = Struct.new(:receipts, :number, :position) do
-        def acknowledge(timeout) = receipts.acknowledge(self, timeout)
+        def acknowledge = receipts.acknowledge(self)
       end
 
       def initialize(transport, fields, timeout)
@@ -18,51 +18,60 @@ module Rasputin
         @fields = fields.slice(:collection, :name)
         @timeout = timeout
         @lock = Mutex.new
-        @in_hand = @marked = Receipt.new(self, 0, nil)
-        @stored = 0
-        @sent_at = -Float::INFINITY
+        @marked = Receipt.new(self, 0, nil)
+        # These number the last batch, the last with changes, and the last that the cluster has.
+        @issued = @changed = @stored = 0
+        @sent_at = Clock.now
         @refusal = nil
         @closed = false
       end
 
       # Returns the receipt of the next batch.
-      def issue(position) = @in_hand = Receipt.new(self, @in_hand.number + 1, position)
+      def issue(position, changes)
+        receipt = Receipt.new(self, @issued += 1, position)
+        @changed = @issued unless changes.empty?
+        mark(receipt) if @marked.number >= @changed
+        receipt
+      end
 
-      # Follows the program's wish for another batch. After a refusal, it always raises that.
-      def mark_processed(scope)
-        mark(@in_hand)
-        store_mark(scope) if !@refusal && Clock.now - @sent_at >= PAUSE
+      # Tries once to store a mark that is due. After a refusal, it always raises that.
+      def offer_mark(scope = nil)
+        try_once(scope) if !@refusal && mark_left? && Clock.now - @sent_at >= PAUSE
         raise @refusal.to_error if @refusal
       end
 
-      def acknowledge(receipt, timeout)
-        timeout = @transport.timeout(timeout.nil? ? @timeout : timeout)
+      # Nothing would send a mark later once the subscription has ended, so that is stored at once.
+      def acknowledge(receipt)
         mark(receipt)
-        store(receipt, @transport.attempts(timeout, write: true), nil)
+        @closed && !@refusal ? store_mark : offer_mark
       end
 
       # It raises nothing, because it may follow an error of the program. A killed thread must not
       # wait for a node.
       def close
-        return if @closed || @refusal || Thread.current.status == "aborting"
+        return if @closed
 
         @closed = true
-        store_mark(nil)
-        return unless @refusal
+        store_mark unless @refusal || Thread.current.status == "aborting"
+      rescue Error => e
+        return if e.is_a?(ClosedError)
 
         @transport.journal.log(:warn, "the subscriber #{@fields[:name]} could not store its " \
-                                      "position, so its last batches will come again: " \
-                                      "#{@refusal.code.upcase}: #{@refusal.message}")
+                                      "position, so its last batches may come again: #{e.message}")
       end
 
       private
 
       def mark(receipt) = @lock.synchronize { @marked = receipt if receipt.number > @marked.number }
 
-      # Makes a single attempt, and keeps only a failure that no repeat would mend.
-      def store_mark(scope)
-        return if @marked.number <= @stored
+      def mark_left? = @marked.number > @stored
 
+      def store_mark
+        store(@marked, @transport.attempts(@timeout, write: true), nil) if mark_left?
+      end
+
+      # Keeps only a failure that no repeat would mend.
+      def try_once(scope)
         attempts = Attempts.new(@timeout, @transport.endpoints, write: false, once: true)
         store(@marked, attempts, scope)
       rescue Error

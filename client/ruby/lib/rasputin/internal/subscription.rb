@@ -17,7 +17,7 @@ module Rasputin
       end
 
       def fetch
-        mark_processed if @receipts
+        offer_mark if @receipts
         first = false
         response = @feed.read do
           first = true
@@ -38,8 +38,8 @@ module Rasputin
 
       private
 
-      def mark_processed
-        @receipts.mark_processed(@scope)
+      def offer_mark
+        @receipts.offer_mark(@scope)
       rescue Error
         @feed.drop
         raise
@@ -59,7 +59,7 @@ module Rasputin
         @mark = [@mark, response.complete_to].max
         @position = response.position
         ready, @held = @held.partition { |change| !partial || change.version <= @mark }
-        [ChangeBatch.of(ready, @mark, @position, @receipts&.issue(@position))]
+        [ChangeBatch.of(ready, @mark, @position, @receipts&.issue(@position, ready))]
       end
     end
   end
