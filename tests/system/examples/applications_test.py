@@ -215,6 +215,32 @@ class IndexTest(Application):
         self.guide.put("person/2", {"email": "guest"})
         self.assertEqual((self.find("email", "guest"), self.guide.check()), (["person/2"], []))
 
+    def test_a_build_refuses_a_row_whose_lifetime_it_would_change(self):
+        lease = self.enterContext(self.client.grant_lease(600))
+        row, later = {"city": "Oslo"}, {"until": time.time() + 86400}
+        for value, options in ((row, dict(expires_after=86400)), (row, dict(lease=lease)),
+                               (row | later, {})):
+            self.client.set("person/1", json.dumps(value), **options)
+            before = self.client.get("person/1")
+            self.assertRaisesRegex(ValueError, "person/1", self.guide.add_index, "city")
+            self.assertEqual(self.client.get("person/1"), before)
+        self.guide.put("person/1", row | later)
+        self.guide.add_index("city")
+        expiries = [self.client.get(key).expires
+                    for key in ("person/1", 'index/city/"Oslo"/person/1')]
+        self.assertEqual(expiries, [expiries[0] or "an expiry"] * 2)
+
+    def test_an_update_fits_if_rows_and_both_of_their_entries_are_fewer_than_1024(self):
+        def move(count, city):
+            rows = {f"person/{number:04}": {"city": city} for number in range(count)}
+            self.client.transaction(lambda one: self.guide.save(one, rows))
+
+        self.guide.add_index("city")
+        move(342, "Oslo")
+        self.assertRaises(rasputin.InvalidArgumentError, move, 342, "Rome")
+        move(341, "Rome")
+        self.assertEqual(self.guide.check(), [])
+
     def test_the_checker_catches_a_forgotten_and_a_stale_entry_behind_its_first_page(self):
         self.client.batch([rasputin.Set(f"person/{number:04}", '{"city": "Oslo"}')
                            for number in range(1010)])
