@@ -30,7 +30,8 @@ func (c *Client) Count(ctx context.Context, interval Interval, options ...Option
 // DeleteInterval removes the keys of an interval, such as a [Prefix], that were written before the
 // call, and returns their number. Later writes survive. It is not atomic: readers see its progress,
 // and after an error some keys may be gone. The timeout applies to each of its steps. An interval
-// without any bound is refused. It takes [InCollection].
+// without any bound is refused, such as an empty prefix. With a Start and an empty End, it removes
+// all keys from that start on. It takes [InCollection].
 func (c *Client) DeleteInterval(ctx context.Context, interval Interval, options ...Option) (
 	count int, err error) {
 	s, err := c.settings(options, "DeleteInterval", collectionOption)

@@ -206,6 +206,11 @@ function deleteInterval(caller, options) {
   if (span.start.length + span.end.length === 0) {
     throw invalid('give a prefix, a start or an end; to delete all keys, drop their collection');
   }
+  for (const name of /** @type {const} */ (['prefix', 'end'])) {
+    if (options[name]?.length === 0) {
+      throw invalid(`an empty ${name} would not limit the deletion; to have none, leave it out`);
+    }
+  }
   return inScope(caller.plan(options), async (plan) => {
     if (!isBelow(span.start, span.end)) return 0;
     let count = 0;

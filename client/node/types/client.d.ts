@@ -137,8 +137,8 @@ export class Client implements KeyCalls, AsyncDisposable {
   count(options?: CountOptions): Promise<number>;
   /**
    * Removes the keys of an interval that were written before the call, and resolves to their
-   * number. It needs a prefix or a bound. It works in steps, so readers see its progress, and after
-   * an error some keys may be gone.
+   * number. It needs a prefix or a bound, and refuses an empty prefix or end. It works in steps, so
+   * readers see its progress, and after an error some keys may be gone.
    */
   deleteInterval(options: Interval & CallOptions): Promise<number>;
   /** Reads the entries of an interval in order, as they were at one moment. */

@@ -84,7 +84,8 @@ public sealed class KeyCollection implements Operations permits RasputinClient {
   /**
    * Removes the keys of an interval that were written before the call, and returns their number.
    * The cluster works in steps, which each have the timeout. So readers see the progress, and after
-   * an error some keys may be gone. An interval without any bound is refused.
+   * an error some keys may be gone. An interval without any bound is refused, such as an empty
+   * prefix. With a start and an empty end, it removes all keys from that start on.
    */
   public long deleteRange(KeyRange range) {
     return caller.await(() -> RangeDeletion.start(caller, range));
