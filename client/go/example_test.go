@@ -98,6 +98,9 @@ func ExampleAsSubscriber() {
 		for _, change := range batch.Changes {
 			fmt.Println("changed", change.Key)
 		}
+		if err := batch.Acknowledge(ctx); err != nil {
+			log.Fatal(err)
+		}
 	}
 }
 

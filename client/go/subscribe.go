@@ -83,10 +83,15 @@ func (c *Client) Subscribe(ctx context.Context, interval Interval,
 			cursor := &changeCursor{mark: Version(s.after), position: position,
 				keysOnly: s.has(keysOnlyOption)}
 			stream := c.followChanges(&s, interval, cursor)
-			run := func(yield func(ChangeBatch) bool) error { return cursor.read(ctx, stream, yield) }
-			if s.has(subscriberOption) {
-				run = (&acknowledger{client: c, plan: s.plan, name: s.subscriber,
-					collection: cmp.Or(interval.Collection, s.collection)}).around(ctx, run)
+			read := func(ctx context.Context, yield func(ChangeBatch) bool) error {
+				return cursor.read(ctx, stream, yield)
+			}
+			run := func(yield func(ChangeBatch) bool) error {
+				if !s.has(subscriberOption) {
+					return read(ctx, yield)
+				}
+				return (&acknowledger{client: c, plan: s.plan, name: s.subscriber,
+					collection: cmp.Or(interval.Collection, s.collection)}).around(ctx, read, yield)
 			}
 			return &reading[changev1.SubscribeResponse, ChangeBatch]{stream: stream, run: run}
 		})

@@ -103,10 +103,7 @@ func (c *Client) RemoveSubscriber(ctx context.Context, name string, options ...O
 // [Client.CreateSubscriber] has made with the same interval. The loop takes the name over, and an
 // earlier one then ends with [ErrFailedPrecondition].
 //
-// Going on to the next batch marks the former one as processed. The mark is stored about once a
-// second, and when the loop ends. So the batch during which a loop is left, or its context ends,
-// comes again unless you call [ChangeBatch.Acknowledge]. After a crash, those of about the last
-// second do too.
+// Changes come again until you call [ChangeBatch.Acknowledge] for their batch.
 func AsSubscriber(name string) Option {
 	var err error
 	if name == "" {
@@ -115,9 +112,10 @@ func AsSubscriber(name string) Option {
 	return Option{"AsSubscriber", subscriberOption, err, func(s *settings) { s.subscriber = name }}
 }
 
-// Acknowledge marks this batch of a named subscriber, and all before it, as processed. It returns
-// when the cluster has stored that, or with [ErrFailedPrecondition] if another subscription has
-// taken the name over. It is safe to repeat, and for concurrent use.
+// Acknowledge marks this batch of a named subscriber, and all before it, as processed. The cluster
+// gets the newest mark about once a second and when the loop ends, and after that at once. If
+// another subscription has taken the name over, the call that learns of it and the loop end with
+// [ErrFailedPrecondition]. It is safe to repeat, and for concurrent use.
 func (b ChangeBatch) Acknowledge(ctx context.Context, options ...Option) error {
 	a := b.acknowledger
 	if a == nil {
@@ -128,70 +126,104 @@ func (b ChangeBatch) Acknowledge(ctx context.Context, options ...Option) error {
 	if err != nil {
 		return err
 	}
+	a.mu.Lock()
 	a.mark(b)
-	err = a.client.call(ctx, s.plan.writing(), acknowledgeMethod, a.begin(b.Position),
-		new(changev1.AcknowledgeResponse))
-	if err == nil {
-		a.noteStored(b.number)
+	running, refusal := a.stop != nil, a.refusal
+	a.mu.Unlock()
+	if err := cmp.Or(refusal, a.client.ended(context.WithoutCancel(ctx))); err != nil {
+		return err
+	} else if running {
+		return a.tryOnce(ctx, s.plan, acknowledgeEvery)
 	}
-	return err
+	return a.store(ctx, s.plan) // No later call would make up for this one.
 }
 
-// An acknowledger stores how far one loop over a subscription has come.
+// An acknowledger stores how far the program of one loop over a subscription has come.
 type acknowledger struct {
 	client           *Client
 	plan             plan
 	collection, name string
 
-	mu             sync.Mutex
-	marked, stored uint64 // They are numbers of batches, or 0.
-	position       string // It belongs to the marked batch.
-	sentAt         time.Time
+	mu sync.Mutex
+	// These are numbers of batches, or 0.
+	newest, newestWithChanges, marked, stored uint64
+
+	position string // It belongs to the marked batch.
+	sentAt   time.Time
+	stop     context.CancelFunc // It is nil once the loop has ended.
+	refusal  error
 }
 
-// around returns a function that reads as the given one does, and acknowledges meanwhile.
+// around reads as the given function does, and stores the marks meanwhile.
 func (a *acknowledger) around(ctx context.Context,
-	read func(func(ChangeBatch) bool) error) func(func(ChangeBatch) bool) error {
-	return func(yield func(ChangeBatch) bool) error {
-		var refusal error
-		var count uint64
-		err := read(func(batch ChangeBatch) bool {
-			count++
-			if batch.acknowledger, batch.number = a, count; !yield(batch) {
-				return false
-			}
-			if ctx.Err() == nil { // The end of the context may have cut the program's work short.
-				a.mark(batch)
-			}
-			refusal = a.storeMark(ctx, acknowledgeEvery)
-			return refusal == nil
-		})
-		if refusal != nil {
-			return refusal
-		}
-		// Programs often end a loop through its context. A loop that was left takes no error.
-		if last := a.storeMark(context.WithoutCancel(ctx), 0); last != nil && err == nil {
-			a.client.logger().Warn("a Rasputin subscriber could not store its position, so its "+
-				"last batches will come again", "subscriber", a.name, "error", last)
-		}
+	read func(context.Context, func(ChangeBatch) bool) error, yield func(ChangeBatch) bool) error {
+	reading, stop := context.WithCancel(ctx)
+	defer stop()
+	defer a.end() // The body of the loop may panic.
+	a.stop, a.sentAt = stop, time.Now()
+	left := false
+	err := read(reading, func(batch ChangeBatch) bool {
+		left = !yield(a.numbered(batch))
+		return !left && a.tryOnce(reading, a.plan, acknowledgeEvery) == nil
+	})
+	switch refusal := a.end(); {
+	case refusal != nil && left: // Acknowledge has returned it.
+		return nil
+	case refusal != nil:
+		return refusal
+	case err != nil && a.client.ended(ctx) == nil:
+		// Repeats would only delay the error, which says more than that of this attempt.
+		_ = a.tryOnce(ctx, a.plan, 0)
 		return err
 	}
+	// Programs often end a loop through its context. A loop that was left takes no error.
+	if last := a.store(context.WithoutCancel(ctx), a.plan); last != nil {
+		a.client.logger().Warn("a Rasputin subscriber could not store its position, so its "+
+			"last batches may come again", "subscriber", a.name, "error", last)
+	}
+	return err
 }
 
-func (a *acknowledger) mark(batch ChangeBatch) {
+// end notes that the loop is over, and returns the refusal of a mark, if there was one.
+func (a *acknowledger) end() error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	a.stop = nil
+	return a.refusal
+}
+
+// numbered takes each batch before the program gets it.
+func (a *acknowledger) numbered(batch ChangeBatch) ChangeBatch {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.newest++
+	batch.acknowledger, batch.number = a, a.newest
+	if len(batch.Changes) > 0 {
+		a.newestWithChanges = a.newest
+	} else if a.marked >= a.newestWithChanges {
+		a.mark(batch)
+	}
+	return batch
+}
+
+// mark needs the lock.
+func (a *acknowledger) mark(batch ChangeBatch) {
 	if batch.number > a.marked {
 		a.marked, a.position = batch.number, batch.Position
 	}
 }
 
-// begin returns the request of a call that is about to be made.
-func (a *acknowledger) begin(position string) *changev1.AcknowledgeRequest {
+// begin returns the request and the number of the mark. The request is nil if the mark is stored,
+// or if the last call is younger than pause.
+func (a *acknowledger) begin(pause time.Duration) (*changev1.AcknowledgeRequest, uint64) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	if a.marked == a.stored || time.Since(a.sentAt) < pause {
+		return nil, 0
+	}
 	a.sentAt = time.Now()
-	return &changev1.AcknowledgeRequest{Collection: a.collection, Name: a.name, Position: position}
+	return &changev1.AcknowledgeRequest{Collection: a.collection, Name: a.name,
+		Position: a.position}, a.marked
 }
 
 func (a *acknowledger) noteStored(number uint64) {
@@ -200,22 +232,41 @@ func (a *acknowledger) noteStored(number uint64) {
 	a.stored = max(a.stored, number)
 }
 
-// storeMark makes a single attempt, if the mark is not stored and the last call is as old as pause.
-// It returns only a failure that no repeat would mend.
-func (a *acknowledger) storeMark(ctx context.Context, pause time.Duration) error {
-	a.mu.Lock()
-	number, position := a.marked, a.position
-	due := number > a.stored && time.Since(a.sentAt) >= pause
-	a.mu.Unlock()
-	if !due || a.client.ended(ctx) != nil {
+// store sends a mark that is left like any other write.
+func (a *acknowledger) store(ctx context.Context, p plan) error {
+	request, number := a.begin(0)
+	if request == nil {
 		return nil
 	}
-	f := a.client.callOnce(ctx, a.plan, acknowledgeMethod, a.begin(position),
+	err := a.client.call(ctx, p.writing(), acknowledgeMethod, request,
 		new(changev1.AcknowledgeResponse))
+	if err == nil {
+		a.noteStored(number)
+	}
+	return err
+}
+
+// tryOnce makes a single attempt, if one is due. It returns only a failure that no repeat would
+// mend, which also ends the loop.
+func (a *acknowledger) tryOnce(ctx context.Context, p plan, pause time.Duration) error {
+	if a.client.ended(ctx) != nil {
+		return nil
+	}
+	request, number := a.begin(pause)
+	if request == nil {
+		return nil
+	}
+	f := a.client.callOnce(ctx, p, acknowledgeMethod, request, new(changev1.AcknowledgeResponse))
 	if f == nil {
 		a.noteStored(number)
-	} else if f.repeat == repeatNever {
-		return f.err
 	}
-	return nil
+	if f == nil || f.repeat != repeatNever || a.client.ended(ctx) != nil {
+		return nil
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.refusal = f.err; a.stop != nil {
+		a.stop()
+	}
+	return f.err
 }

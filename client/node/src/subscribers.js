@@ -10,6 +10,7 @@ const { toBigInt, toBuffer, toNumber } = require('./wire');
 
 /** @import * as api from '../types' */
 /** @import { Caller, Plan } from './caller' */
+/** @import { Scope } from './scope' */
 /** @import { Message } from './wire' */
 
 const ACKNOWLEDGE_EVERY_MS = 1000;
@@ -73,15 +74,26 @@ class Subscribers {
   }
 }
 
-/** Stores the positions that the program of one subscription has got past. */
+/** Stores the positions of the batches that the program of one subscription has processed. */
 class Acknowledgements {
-  /** @type {string | undefined} */
-  #inHand;
-  /** @type {string | undefined} */
-  #marked;
-  /** @type {string | undefined} */
-  #stored;
+  /**
+   * The batches have numbers from 1 on, and each of the four fields below holds one, or 0.
+   * @type {WeakMap<api.ChangeBatch, number>}
+   */
+  #numbers = new WeakMap();
+  #newest = 0;
+  #newestWithChanges = 0;
+  #marked = 0;
+  #stored = 0;
+  #markedPosition = '';
   #beganAt = performance.now();
+  /**
+   * This is the scope of the subscription while that runs.
+   * @type {Scope | undefined}
+   */
+  #running;
+  /** @type {unknown} */
+  #refusal;
   /** @type {Promise<void> | undefined} */
   #last;
   #caller;
@@ -99,21 +111,20 @@ class Acknowledgements {
     this.#plan = { ...plan, signal: undefined };
   }
 
-  /** @param {string} position is that of the batch that the program gets. */
-  handOut(position) {
-    this.#inHand = position;
-  }
-
-  /** Notes that the batch in hand is processed. */
-  mark() {
-    this.#marked = this.#inHand;
-  }
-
-  /** @param {api.CallOptions} options */
-  async storeInHand(options) {
-    const plan = { ...this.#caller.plan(options, this.#plan.timeoutMs), write: true };
-    this.mark();
-    if (this.#marked !== undefined) await this.#store(plan);
+  /**
+   * @param {api.ChangeBatch} batch
+   * @param {api.CallOptions} options
+   */
+  async acknowledge(batch, options) {
+    const plan = this.#caller.plan(options, this.#plan.timeoutMs);
+    const number = this.#numbers.get(batch);
+    if (number === undefined) {
+      throw invalid('this subscription has not given that batch; pass one of its own, and no copy');
+    }
+    if (this.#refusal) throw this.#refusal;
+    this.#mark(number, batch.position);
+    // After the end, no later call would make up for this one.
+    await (this.#running ? this.#storeIfDue(plan) : this.#store({ ...plan, write: true }));
   }
 
   /**
@@ -123,22 +134,29 @@ class Acknowledgements {
    */
   async *along(pages, plan) {
     const forget = plan.scope.onEnd(() => {
-      this.#last = this.#tryOnce(this.#plan).catch((error) => {
+      this.#running = undefined;
+      this.#last = this.#store({ ...this.#plan, write: true }).catch((error) => {
         if (!this.#caller.scope.ended) throw error;
       });
       this.#last.catch(ignore);
     });
+    this.#running = plan.scope;
     try {
       for await (const page of pages) {
+        for (const batch of page) this.#note(batch);
         yield page;
-        if (performance.now() - this.#beganAt >= ACKNOWLEDGE_EVERY_MS) await this.#tryOnce(plan);
+        await this.#storeIfDue(plan);
       }
-    } finally {
+    } catch (error) {
+      this.#running = undefined;
       forget();
+      // Repeats would only delay the error, which says more than that of this attempt.
+      if (!plan.scope.ended) await this.#store({ ...plan, once: true }).catch(ignore);
+      throw error;
     }
   }
 
-  /** Waits until the last mark is stored, and reports a refusal once. */
+  /** Waits until the last mark is stored, and reports a failure once. */
   async finished() {
     try {
       await this.#last;
@@ -147,17 +165,49 @@ class Acknowledgements {
     }
   }
 
-  /** @param {Plan} plan */
-  async #tryOnce(plan) {
-    if (this.#marked !== this.#stored) await this.#store({ ...plan, once: true, urgent: true });
+  /** @param {api.ChangeBatch} batch */
+  #note(batch) {
+    this.#numbers.set(batch, ++this.#newest);
+    if (batch.changes.length > 0) this.#newestWithChanges = this.#newest;
+    else if (this.#marked >= this.#newestWithChanges) this.#mark(this.#newest, batch.position);
+  }
+
+  /**
+   * @param {number} number
+   * @param {string} position
+   */
+  #mark(number, position) {
+    if (number <= this.#marked) return;
+    this.#marked = number;
+    this.#markedPosition = position;
+  }
+
+  /**
+   * Makes a single attempt. A failure that no repeat would mend ends the subscription.
+   * @param {Plan} plan
+   */
+  async #storeIfDue(plan) {
+    if (performance.now() - this.#beganAt < ACKNOWLEDGE_EVERY_MS) return;
+    try {
+      await this.#store({ ...plan, once: true });
+    } catch (error) {
+      if (!plan.scope.ended && !plan.signal?.aborted) {
+        this.#refusal = error;
+        this.#running?.end(error);
+      }
+      throw error;
+    }
   }
 
   /** @param {Plan} plan */
   async #store(plan) {
-    const position = this.#marked;
+    const number = this.#marked;
+    if (number === this.#stored || this.#refusal) return;
     this.#beganAt = performance.now();
-    const request = { ...this.#subscriber, position };
-    if (await this.#caller.call(changes.Acknowledge, request, plan)) this.#stored = position;
+    const request = { ...this.#subscriber, position: this.#markedPosition };
+    if (await this.#caller.call(changes.Acknowledge, request, { ...plan, urgent: true })) {
+      this.#stored = Math.max(this.#stored, number);
+    }
   }
 }
 

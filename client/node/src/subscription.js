@@ -121,17 +121,9 @@ class Subscription extends Cursor {
     this.#acknowledgements = acknowledgements;
   }
 
-  /** @override */
-  async next() {
-    this.#acknowledgements?.mark();
-    const step = await super.next();
-    if (!step.done) this.#acknowledgements?.handOut(step.value.position);
-    return step;
-  }
-
   /** @type {api.Subscription['acknowledge']} */
-  async acknowledge(options = {}) {
-    if (this.#acknowledgements) return this.#acknowledgements.storeInHand(options);
+  async acknowledge(batch, options = {}) {
+    if (this.#acknowledgements) return this.#acknowledgements.acknowledge(batch, options);
     throw unmet(
       'only a subscription with a name can acknowledge; give it one, or save the position of ' +
         'the batch yourself',
@@ -151,8 +143,8 @@ class Subscription extends Cursor {
  */
 class BeginningSubscription extends Beginning {
   /** @type {api.Subscription['acknowledge']} */
-  acknowledge(options) {
-    return this[Symbol.asyncIterator]().acknowledge(options);
+  acknowledge(batch, options) {
+    return this[Symbol.asyncIterator]().acknowledge(batch, options);
   }
 }
 

@@ -2,16 +2,21 @@
 'use strict';
 
 const assert = require('node:assert/strict');
+const { Writable } = require('node:stream');
+const { pipeline } = require('node:stream/promises');
 const { test } = require('node:test');
-const { PermissionDeniedError } = require('..');
+const { InvalidArgumentError, PermissionDeniedError } = require('..');
 const { answer, connect, refuse } = require('./fake-node');
 
-/** Returns a subscription with three batches, and the positions that it has acknowledged. */
+/** Returns a subscription whose third and last batch is empty, and the sent positions. */
 async function subscribe(t, handler, options = {}) {
   const stored = [];
   const handlers = {
     'change/Subscribe': (_request, call) => {
-      for (const completeTo of [1, 2, 3]) call.write({ completeTo, position: `p${completeTo}` });
+      for (const version of [1, 2, 3]) {
+        const changes = version < 3 ? [{ key: Buffer.from('k'), version }] : [];
+        call.write({ changes, completeTo: version, position: `p${version}` });
+      }
     },
     'change/Acknowledge': (request, call) => handler(stored.push(request.position), call),
   };
@@ -23,34 +28,67 @@ async function subscribe(t, handler, options = {}) {
   return { batches, stored };
 }
 
-test('leaving a loop acknowledges all but the batch in hand, which can follow', async (t) => {
+const take = async (batches) => (await batches.next()).value;
+
+test('a stream that reads ahead acknowledges nothing', async (t) => {
   const { batches, stored } = await subscribe(t, answer());
-  for await (const { position } of batches) if (position === 'p3') break;
-  assert.deepEqual(stored, ['p1', 'p2']);
-  await batches.acknowledge();
-  assert.deepEqual(stored, ['p1', 'p2', 'p3']);
+  const stuck = new Writable({ objectMode: true, write() {} });
+  async function* firstThree(source) {
+    for (let count = 0; count < 3; count++) yield await take(source);
+    throw new Error('enough');
+  }
+  await assert.rejects(pipeline(batches, firstThree, stuck), /enough/);
+  await batches.close();
+  assert.deepEqual(stored, []);
 });
 
-test('a signal ends a subscription like closing', async (t) => {
+test('a batch is acknowledged while the next is awaited, and after the end', async (t) => {
+  const { batches, stored } = await subscribe(t, answer());
+  const [first, second] = [await take(batches), await take(batches), await take(batches)];
+  const pending = batches.next();
+  await batches.acknowledge(first);
+  assert.deepEqual(stored, ['p1']);
+  await batches.close();
+  assert.ok((await pending).done);
+  await batches.acknowledge(second);
+  await batches.acknowledge(first);
+  assert.deepEqual(stored, ['p1', 'p2']);
+});
+
+test('a signal stores the last mark, which an empty batch has moved', async (t) => {
   const controller = new AbortController();
   const { batches, stored } = await subscribe(t, answer(), { signal: controller.signal });
-  for (let count = 0; count < 3; count++) await batches.next();
+  for (let count = 0; count < 2; count++) await batches.acknowledge(await take(batches));
+  await take(batches);
   controller.abort();
   await batches.close();
-  assert.deepEqual(stored, ['p1', 'p2']);
+  assert.equal(stored.at(-1), 'p3');
 });
 
-test('an automatic acknowledgement has one attempt', async (t) => {
-  const { batches, stored } = await subscribe(t, refuse(14));
-  await batches.next();
-  assert.equal((await batches.next()).value.position, 'p2');
+test('a batch of another subscription is refused', async (t) => {
+  const [own, other] = [await subscribe(t, answer()), await subscribe(t, answer())];
+  await take(own.batches);
+  await assert.rejects(own.batches.acknowledge(await take(other.batches)), InvalidArgumentError);
+  await own.batches.close();
+  assert.deepEqual(own.stored, []);
+});
+
+test('a mark has one attempt, and closing repeats', async (t) => {
+  const handler = (count, call) => (count < 3 ? refuse(14) : answer())(count, call);
+  const { batches, stored } = await subscribe(t, handler);
+  await batches.acknowledge(await take(batches));
   assert.deepEqual(stored, ['p1']);
+  await batches.close();
+  assert.deepEqual(stored, ['p1', 'p1', 'p1']);
 });
 
-test('a refused acknowledgement ends the subscription, and is not sent again', async (t) => {
+test('a refusal also ends a waiting reader, and the mark is not sent again', async (t) => {
   const { batches, stored } = await subscribe(t, refuse(7));
-  await batches.next();
-  await assert.rejects(batches.next(), PermissionDeniedError);
+  const [first] = [await take(batches), await take(batches), await take(batches)];
+  const pending = assert.rejects(batches.next(), PermissionDeniedError);
+  await assert.rejects(batches.acknowledge(first), PermissionDeniedError);
+  await pending;
+  await assert.rejects(batches.acknowledge(first), PermissionDeniedError);
   await batches.close();
   assert.deepEqual(stored, ['p1']);
 });

@@ -56,6 +56,8 @@ await client.batch([{ type: 'compareAndSet', ...leased }]);
 const batches = await client.subscribe({ prefix: 'a' });
 for await (const { completeTo } of batches) completeTo satisfies bigint;
 for await (const { position } of batches) await client.subscribe({ after: position });
+for await (const batch of batches) await batches.acknowledge(batch);
+// @ts-expect-error The program says which batch it has processed.
 await batches.acknowledge();
 // @ts-expect-error A version is no position.
 client.subscribe({ after: await client.snapshot() });

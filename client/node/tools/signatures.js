@@ -14,6 +14,8 @@ const KIND_OF_NAME = {
   AbortSignal: 'signal',
   AsyncIterable: 'stream',
   Buffer: 'bytes',
+  // A subscription knows its batches by their identity, whatever the program has added to them.
+  ChangeBatch: 'dictionary',
   Date: 'date',
   Logger: 'logger',
   ReadonlyMap: 'map',

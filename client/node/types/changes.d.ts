@@ -66,16 +66,15 @@ export interface ChangeBatch {
   position: string;
 }
 
-/**
- * The batches of a subscription. With a name, asking for a batch marks the former one as processed.
- * The cluster gets that mark about once a second and at the end, so other batches come again.
- */
+/** The batches of a subscription. With a name, changes come again until they are acknowledged. */
 export interface Subscription extends Cursor<ChangeBatch> {
   /**
-   * Stores at once that the batch in hand is processed, also after the loop has ended. It needs a
-   * name, and gives a `FailedPreconditionError` if another subscription has taken that over.
+   * Marks a batch of this subscription, and all earlier ones, as processed. You may call it while
+   * the next batch is awaited. The cluster gets the newest mark about once a second and at the
+   * closing, and after that at once. It needs a name. If another subscription has taken that over,
+   * this one ends with a `FailedPreconditionError`.
    */
-  acknowledge(options?: CallOptions): Promise<void>;
+  acknowledge(batch: ChangeBatch, options?: CallOptions): Promise<void>;
 }
 
 /** A subscription that a program may await, like any `Beginning`. It then has its name, too. */

@@ -40,7 +40,7 @@ type command struct {
 	Value, Data, Holder                 []byte
 	Endpoints                           []string
 	Type                                rasputin.CollectionType
-	Count, Attempts                     int
+	Count, Attempts, Back               int
 	Amount, Skip                        int64
 	Before                              uint64
 	Limit, Partition, Partitions        *int

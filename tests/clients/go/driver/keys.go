@@ -277,12 +277,12 @@ func (d *driver) changes(ctx context.Context, c *command) (any, error) {
 			return d.client.Subscribe(ctx, c.interval(),
 				optional(c.keyOptions(), c.Subscriber, rasputin.AsSubscriber)...)
 		}, func(batch rasputin.ChangeBatch) object {
-			d.batch = batch
+			d.batches = append(d.batches[max(0, len(d.batches)-99):], batch)
 			return object{"complete_to": batch.CompleteTo, "position": batch.Position,
 				"changes": each(batch.Changes, changeOf)}
 		})
 	case "acknowledge":
-		return nil, d.batch.Acknowledge(ctx, c.timeout()...)
+		return nil, d.batches[len(d.batches)-1-c.Back].Acknowledge(ctx, c.timeout()...)
 	case "create_subscriber":
 		made, err := d.client.CreateSubscriber(ctx, *c.Subscriber, c.interval(), c.keyOptions()...)
 		return subscriberOf(made), err

@@ -29,8 +29,8 @@ type driver struct {
 	lease    *rasputin.Lease
 	lock     *rasputin.Lock
 	cache    *rasputin.Cache
-	position rasputin.LogPosition // It is that of the last delivery.
-	batch    rasputin.ChangeBatch // It is the last one of a subscription.
+	position rasputin.LogPosition   // It is that of the last delivery.
+	batches  []rasputin.ChangeBatch // They are the last hundred of a subscription.
 }
 
 func main() {

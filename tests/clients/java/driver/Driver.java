@@ -27,6 +27,7 @@ import java.util.function.UnaryOperator;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import java.util.stream.Collectors;
+import rasputin.client.ChangeBatch;
 import rasputin.client.Cursor;
 import rasputin.client.Lease;
 import rasputin.client.LeaseInfo;
@@ -48,6 +49,8 @@ public final class Driver {
   /** The state is set by one command at a time. Parallel commands only read it. */
   RasputinClient client;
   private final RecipeCommands recipes = new RecipeCommands(this);
+  /** These are the last hundred batches of a subscription, with the newest first. */
+  private final List<ChangeBatch> batches = new ArrayList<>();
   private Cursor<?> cursor;
   private UnaryOperator<Object> shape;
   private Lease lease;
@@ -105,6 +108,7 @@ public final class Driver {
   Object open(Supplier<Cursor<?>> make, UnaryOperator<Object> shapeOfItem) {
     stop();
     cursor = make.get();
+    batches.clear();
     shape = shapeOfItem;
     return null;
   }
@@ -149,7 +153,7 @@ public final class Driver {
       case "close" -> close();
       case "next" -> next(command.integer("count"));
       case "stop" -> stop();
-      case "acknowledge" -> acknowledge();
+      case "acknowledge" -> acknowledge(command.integer("back"));
       case "parallel" -> parallel(command.parts("commands"));
       case "lease" -> lease(command, command.timed(client.leases(), Leases::withTimeout));
       case "end" -> leaveUnclosed(command);
@@ -213,8 +217,8 @@ public final class Driver {
     return null;
   }
 
-  private Object acknowledge() {
-    ((Subscription) cursor).acknowledge();
+  private Object acknowledge(int back) {
+    ((Subscription) cursor).acknowledge(batches.get(back));
     return null;
   }
 
@@ -222,7 +226,12 @@ public final class Driver {
     List<Object> items = new ArrayList<>();
     try {
       while (items.size() < count && cursor.iterator().hasNext()) {
-        items.add(shape.apply(cursor.iterator().next()));
+        Object item = cursor.iterator().next();
+        if (item instanceof ChangeBatch batch) {
+          batches.add(0, batch);
+          batches.subList(Math.min(batches.size(), 100), batches.size()).clear();
+        }
+        items.add(shape.apply(item));
       }
       return Answers.fields("items", items, "ended", items.size() < count);
     } catch (RasputinException e) {

@@ -21,6 +21,8 @@ class Session {
   #cursor;
   #controller;
   #convert;
+  /** These are the last hundred batches of a subscription. */
+  #batches = [];
 
   /** The cursor gets a signal of its own, which a later `next` may abort. */
   async open(command, cursorOf, convert = (item) => item) {
@@ -34,6 +36,7 @@ class Session {
       command.signal?.removeEventListener('abort', cancel);
     }
     this.#convert = convert;
+    this.#batches = [];
   }
 
   async next({ count, signal }) {
@@ -45,6 +48,7 @@ class Session {
       while (items.length < count) {
         const { done, value } = await this.#cursor.next();
         if (done) return { items, ended: true };
+        if (this.#cursor.acknowledge) this.#batches = [...this.#batches.slice(-99), value];
         items.push(this.#convert(value));
       }
       return { items, ended: false };
@@ -57,7 +61,7 @@ class Session {
   }
 
   acknowledge(command) {
-    return this.#cursor.acknowledge(pick.call(command));
+    return this.#cursor.acknowledge(this.#batches.at(-1 - (command.back ?? 0)), pick.call(command));
   }
 
   async stop() {

@@ -43,7 +43,7 @@ public abstract class Cursor<T> implements Iterable<T>, AutoCloseable {
     return StreamSupport.stream(spliterator(), false).onClose(this::close);
   }
 
-  /** Returns the remaining items. Those of a member or a named subscriber are never split. */
+  /** Returns the remaining items. Those of a member of a group are never split. */
   @Override
   public final Spliterator<T> spliterator() {
     int traits = Spliterator.ORDERED | Spliterator.NONNULL;
@@ -69,10 +69,15 @@ public abstract class Cursor<T> implements Iterable<T>, AutoCloseable {
   @Override
   public final void close() {
     closed = true;
+    abortCall();
+    cleanUp();
+  }
+
+  /** Cancels the present call. Any thread may do that. */
+  final void abortCall() {
     if (running != null) {
       running.abort(Failure.CANCELLED);
     }
-    cleanUp();
   }
 
   /** Frees what the cursor holds beside its call. Each closing calls it. */
@@ -82,9 +87,6 @@ public abstract class Cursor<T> implements Iterable<T>, AutoCloseable {
   boolean marksByFetching() {
     return false;
   }
-
-  /** Notes that the program gets an item. */
-  void handOut(T item) {}
 
   /** Waits for further items, of which there may be none. It returns null at the end. */
   abstract List<T> fetch();
@@ -135,9 +137,7 @@ public abstract class Cursor<T> implements Iterable<T>, AutoCloseable {
       if (!fetched.hasNext() && !hasNext()) {
         throw new NoSuchElementException();
       }
-      T item = fetched.next();
-      handOut(item);
-      return item;
+      return fetched.next();
     }
 
     private void fetchMore() {

@@ -11,10 +11,9 @@ import rasputin.client.internal.ChangeProto;
 /**
  * The batches of changes of an interval. None divides a transaction.
  *
- * <p>With {@link SubscribeOptions#named}, asking for a batch marks the former one as processed, and
- * {@code hasNext} counts as asking. The cluster gets that mark about once a second and at the
- * closing, so all other batches come again. If another subscription takes the name over, this one
- * ends with {@link RasputinException.FailedPrecondition}.
+ * <p>With {@link SubscribeOptions#named}, changes come again until you {@link #acknowledge} their
+ * batch. If another subscription takes the name over, this one ends with {@link
+ * RasputinException.FailedPrecondition}.
  */
 public final class Subscription extends Cursor<ChangeBatch> {
   private static final Method<ChangeProto.SubscribeResponse> SUBSCRIBE =
@@ -37,24 +36,27 @@ public final class Subscription extends Cursor<ChangeBatch> {
         .setStart(range.start().raw)
         .setEnd(range.end().raw);
     mark = request.getAfter();
-    acknowledgements =
-        request.getName().isEmpty() ? null : new Acknowledgements(caller, request.getName());
+    acknowledgements = request.getName().isEmpty()
+        ? null
+        : new Acknowledgements(caller, request.getName(), this::abortCall);
     feed = new Feed<>(this, SUBSCRIBE, this::resume);
     first = feed.open();
   }
 
   /**
-   * Stores at once that the batch in hand is processed. Any thread may call it, also after closing.
+   * Marks a batch, and all earlier ones, as processed. Any thread may call it. The cluster gets the
+   * newest mark about once a second and at the closing, and after that at once.
    *
+   * @throws RasputinException.InvalidArgument This subscription has not given the batch.
    * @throws RasputinException.FailedPrecondition The subscription has no name, or another one has
    *     taken it over.
    */
-  public void acknowledge() {
+  public void acknowledge(ChangeBatch batch) {
     if (acknowledgements == null) {
       throw unmet("only a subscription with a name can acknowledge; give it one, or save the "
           + "position of the batch yourself");
     }
-    acknowledgements.storeInHand();
+    acknowledgements.acknowledge(batch);
   }
 
   @Override
@@ -63,32 +65,29 @@ public final class Subscription extends Cursor<ChangeBatch> {
       return read();
     }
     try {
-      acknowledgements.markAndStoreIfDue();
-      return read();
+      acknowledgements.storeIfDue();
+      List<ChangeBatch> batches = read();
+      batches.forEach(acknowledgements::note);
+      return batches;
     } catch (RasputinException e) {
-      if (e.code() != Code.CANCELLED) {
-        acknowledgements.abandon();
+      // A refusal that another thread has met shows here as a cancellation.
+      acknowledgements.checkNotRefused();
+      try {
+        // Repeats would only delay the error. After a cancellation, closing sends the mark.
+        if (e.code() != Code.CANCELLED) {
+          acknowledgements.finish(false);
+        }
+      } catch (RasputinException also) {
+        e.addSuppressed(also);
       }
       throw e;
     }
   }
 
   @Override
-  boolean marksByFetching() {
-    return acknowledgements != null;
-  }
-
-  @Override
-  void handOut(ChangeBatch batch) {
-    if (acknowledgements != null) {
-      acknowledgements.handOut(batch.position());
-    }
-  }
-
-  @Override
   void cleanUp() {
     if (acknowledgements != null) {
-      acknowledgements.finish();
+      acknowledgements.finish(true);
     }
   }
 
