@@ -83,7 +83,7 @@ def each_call_of_a_deletion_has_a_number_and_the_whole_timeout(s):
 
 
 # In these languages, an empty bound is the same as none.
-@scenario(without=("go", "c", "cpp"))
+@scenario(without=("go", "java", "c", "cpp"))
 def a_deletion_refuses_an_empty_prefix_or_end_beside_another_bound(s):
     for fields in (dict(prefix=b"", start=s.prefix), dict(prefix=b"", end=s.key + b"z"),
                    dict(start=s.prefix, end=b""), dict(prefix=s.prefix, end=b"")):

@@ -406,3 +406,13 @@ def a_read_only_transaction_refuses_writes_and_other_collections(s):
     s.call("transaction", read_only=True, collections=["default", "other"],
            steps=[get(s.key), *elsewhere])
     same(s.calls(COMMIT), [])
+
+
+@scenario
+def concurrent_gets_may_exceed_the_answer_of_one_call(s):
+    keys = [s.prefix + b"%d" % number for number in range(6)]
+    for key in keys:
+        s.put(key, key[-1:] * (4 << 20))
+    s.on("Kv/Get", preceded(lambda: time.sleep(1)))
+    done = s.call("transaction", timeout_ms=60_000, steps=[dict(op="get_at_once", keys=keys)])
+    assert done.reads == [key[-1:] * (4 << 20) for key in keys], "the values differ"
