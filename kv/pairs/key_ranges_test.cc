@@ -205,6 +205,7 @@ TEST_F(KeyRanges, AStepStopsAtItsLimitOfRows) {
   PutMany(kStepRowsMax + 1);
   const auto result = Decoded<IntervalStepResult>(Step("k", "", scope_.floor));
   EXPECT_EQ(result.deleted(), kStepRowsMax);
+  scope_.scan_passes_max = 2 * kStepRowsMax;
   EXPECT_THAT(Keys(), ElementsAre(result.resume_key()));
 }
 

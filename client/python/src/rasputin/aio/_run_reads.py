@@ -112,14 +112,20 @@ class CheckedReads(_Reads):
             if call is self._next_call:
                 self._next_call = _SharedCall()
             # If the get that made the call was cancelled, the next one makes it again.
-            if any((name, key) not in self._values for key in keys):
-                if call.error is not None:
-                    raise copy.copy(call.error)
+            own = [(name, key) for key in keys if (name, key) not in self._values]
+            if own and call.error is None:
+                places = [one for one in call.places if one not in self._values]
                 try:
-                    await self._read([one for one in call.places if one not in self._values])
+                    await self._read(places)
+                    own = []
                 except RasputinError as error:
                     call.error = copy.copy(error)
-                    raise
+                    if places == own or not isinstance(error, InvalidArgumentError):
+                        raise
+            if own and call.error is not None:
+                if not isinstance(call.error, InvalidArgumentError):
+                    raise copy.copy(call.error)
+                await self._read(own)  # The values may have been too large only together.
         return {key: self._values[name, key] for key in keys}
 
     async def _read(self, places: list[tuple[str, bytes]]) -> None:
