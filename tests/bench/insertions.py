@@ -18,7 +18,7 @@ _CALLS = {"insertion": _UNARY, "pipelined insertion": LOADS["pipelined set"]}
 _COMPANY = {"alone": _CALLS, "beside a subscriber": {"insertion": f"{_UNARY} --subscribers 1"},
             "beside a backup": _CALLS}
 # Each loop begins this many keys behind the start of the last one, so all its keys are new.
-_KEYS_APART = 20_000_000
+_KEYS_APART = 2_000_000
 
 
 @contextlib.contextmanager
