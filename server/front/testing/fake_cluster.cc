@@ -536,6 +536,8 @@ Response FakeCluster::ExecuteAdmitted(const range::Request& request, const Range
       return FromKv(kv::TypeOf(scope).Read(scope, request.operation, request.body, engine_));
     case kv::Operation::kGet:
       return FromKv(kv::Get(scope, request.body, engine_));
+    case kv::Operation::kBatchRead:
+      return FromKv(kv::ReadBatch(scope, request.body, engine_));
     case kv::Operation::kScan: {
       const bool bounded = api::CollectionOf(range.end_key()) == range.collection_id();
       return FromKv(kv::ScanPage(scope, range::UserKey(range.start_key()),

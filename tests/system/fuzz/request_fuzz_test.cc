@@ -119,6 +119,12 @@ void SetTime(Random* random, Request* request) {
 void SetTime(Random*, kv::v1::GetRequest*) {}
 void SetTime(Random*, kv::v1::ScanRequest*) {}
 
+// A batch that names a version may have only gets, so most random ones would be refused.
+void ThinOutVersions(Random* random, kv::v1::BatchRequest* request) {
+  if ((*random)() % 8 != 0) request->clear_at();
+}
+void ThinOutVersions(Random*, google::protobuf::Message*) {}
+
 template <typename Request, typename Response>
 void Fuzz(Operation operation) {
   auto replicas = std::make_unique<Replicas>();
@@ -127,6 +133,7 @@ void Fuzz(Operation operation) {
   TryInputs(options, [&](Random* random, uint64_t run, bool* accepted) {
     Fill(random, &scratch);
     SetTime(random, &scratch);
+    ThinOutVersions(random, &scratch);
     std::string bytes = scratch.SerializeAsString();
     if ((*random)() % 2 == 0) bytes = Mutated(random, std::move(bytes));
     const absl::Cord one = Fragmented(random, bytes);
@@ -171,7 +178,10 @@ TEST(FuzzRequests, BatchesAreDividedWithoutLoss) {
   kv::v1::BatchRequest scratch;
   // Few random batches have a valid id, consistency and durability, and only valid operations.
   TryInputs({"divided batches", 2, 60'000, 0.005}, [&](Random* random, uint64_t, bool* accepted) {
-    const std::string bytes = AnyInput(random, &scratch);
+    Fill(random, &scratch);
+    ThinOutVersions(random, &scratch);
+    std::string bytes = scratch.SerializeAsString();
+    if ((*random)() % 3 != 0) bytes = Mutated(random, std::move(bytes));
     const absl::Cord request = Fragmented(random, bytes);
     const auto keys = kv::BatchKeys(request);
     const auto fields = kv::ReadFields(Operation::kBatch, request);
