@@ -274,6 +274,7 @@ class CallHandler : public StreamHandler, public RelayedCall::Receiver {
     watch_.BeginWait(call->started());
     if (!method_.watched.waits_on_purpose()) stream_->ReviewEverySecond();
     call->cluster_id = stream_->headers().cluster_id;
+    call->labels = stream_->headers().labels;
     if (method_.of_etcd) {
       watch_.SetCollection(stream_->remote().etcd_port->name);
       call->keyspace = stream_->remote().etcd_port->keyspace;

@@ -17,6 +17,7 @@
 #include "absl/strings/string_view.h"
 #include "consensus/core/types.h"
 #include "server/front/ports/ports.h"
+#include "server/net/transport/call_labels.h"
 
 namespace rasputin::server {
 
@@ -47,6 +48,8 @@ class ServerCall : public CallCompletion {
   consensus::Instant started() const { return started_; }
   size_t request_bytes() const { return request_.size(); }  // Until it is taken.
   absl::Cord TakeRequest() { return std::move(request_); }
+  // Returns the user of the cluster, "keyspace:NAME" for an etcd user, or nothing.
+  virtual std::string UserName() const { return caller == nullptr ? "" : caller->user; }
 
   // The port sets these two if it checks rights. `caller` is a part of `principal`, and stays null
   // for an anonymous one.
@@ -57,6 +60,9 @@ class ServerCall : public CallCompletion {
   uint64_t keyspace = 0;
   bool needs_leader = false;
   std::shared_ptr<const EtcdUser> etcd_user;
+  CallLabels labels;  // All calls of a pipeline have those of its stream.
+  // The call has waited this long for the limit of its user, before `started`.
+  consensus::Duration limited_for{};
 
   // For the sink's use.
   uint64_t tag = 0;

@@ -123,6 +123,10 @@ bool RequestHeaders::AddRegularHeader(absl::string_view name, absl::string_view 
     if (etcd_token.empty()) etcd_token = std::string(value.substr(0, kAuthorizationBytesMax));
   } else if (name == "hasleader" || name == "grpc-metadata-hasleader") {
     needs_leader = value == "true";
+  } else if (name == "rasputin-tag") {
+    labels.ReadTag(value);
+  } else if (name == "traceparent") {
+    labels.ReadTraceparent(value);
   } else if (name == "origin") {
     has_origin = true;
   } else if (name == "rasputin-collection") {

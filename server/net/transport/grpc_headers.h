@@ -15,6 +15,7 @@
 #include "absl/status/status.h"
 #include "absl/strings/string_view.h"
 #include "consensus/core/types.h"
+#include "server/net/transport/call_labels.h"
 
 namespace rasputin::server {
 
@@ -49,6 +50,7 @@ struct RequestHeaders {
   std::string content_encoding;
   // The header `rasputin-cluster`, or 0. A malformed one names no cluster that exists.
   uint64_t cluster_id = 0;
+  CallLabels labels;
   std::optional<consensus::Duration> timeout;
   std::optional<uint64_t> content_length;
   std::optional<uint32_t> checksum;  // Other nodes send the CRC-32C of a unary request [H-25].
