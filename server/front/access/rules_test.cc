@@ -187,7 +187,7 @@ const Fields kJudged = {
     {"ListHoldsRequest", "name"},
     {"EndHoldsRequest", "name"},
     {"LookupRangeRequest", "collection key"},
-    {"ListRangesRequest", "collection from_key limit"},
+    {"ListRangesRequest", "collection from_key limit from_range_id"},
     {"DescribeRangeRequest", "range_id"},
     {"SplitRangeRequest", "collection split_key"},
     {"VerifyRangeRequest", "range_id run_id trusted_store_id"},

@@ -77,6 +77,11 @@ Task<CallResult> DirectoryCalls::LookupRange(OpenCall call, admin::v1::LookupRan
 }
 
 Task<CallResult> DirectoryCalls::ListRanges(OpenCall call, admin::v1::ListRangesRequest request) {
+  if (request.from_range_id() != 0) {
+    const auto first = co_await meta_->FindRangeById(request.from_range_id(), call.deadline);
+    if (!first.ok()) co_return ToCallResult(first, *router_);
+    request.set_from_key(first->start_key());
+  }
   storage::v1::MetaQuery query;
   query.set_ranges_from(request.from_key());
   query.set_limit(request.limit() == 0 ? kRangesPerPage
