@@ -265,6 +265,18 @@ TEST_F(LoadTest, ReplicasSayTheirSizeOnceTheEngineWasAsked) {
   EXPECT_GT(size(), 1000u);
 }
 
+TEST_F(LoadTest, ASizeIsUnknownUntilItIsMeasuredAndFollowsASmallRangeThatGrows) {
+  const auto load = [this] { return store().ListLoads(cluster.Now(), 1).at(0); };
+  ASSERT_EQ(Set(&cluster, "a", 1000).outcome, Outcome::kOk);
+  EXPECT_TRUE(load().size_unknown());
+  store().ReviewRanges(cluster.Now(), NoQuiet());
+  EXPECT_FALSE(load().size_unknown());
+  ASSERT_EQ(Set(&cluster, "b", 9000).outcome, Outcome::kOk);
+  cluster.RunFor(6000);
+  store().ReviewRanges(cluster.Now(), NoQuiet());
+  EXPECT_GT(load().size_bytes(), 9000u);
+}
+
 TEST_F(LoadTest, TheTimeOfATurnIsTheRanges) {
   ASSERT_EQ(Set(&cluster, "a", 1000).outcome, Outcome::kOk);
   store().OnTurnCpu(cluster.Now(), std::chrono::milliseconds(100));

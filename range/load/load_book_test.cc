@@ -135,7 +135,7 @@ TEST(LoadBook, AMeterIsSmall) {
   const size_t bytes = sizeof(RangeMeter) + KeySampler::kKeys * sizeof(KeySample) +
                        OperationHistograms::kSlotsOfRange * 6;
   EXPECT_LE(bytes, 4096u);
-  EXPECT_LE(sizeof(RangeLoadState), 56u);
+  EXPECT_LE(sizeof(RangeLoadState), 64u);
 }
 
 TEST(LoadBook, DividesTheTimeOfATurnByCost) {

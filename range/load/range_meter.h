@@ -56,6 +56,11 @@ struct RangeMeter {
 
 // What a replica holds of its range's load.
 struct RangeLoadState {
+  // Whether `size_bytes` may be shown. A size of 0 means nothing once the range has been written.
+  bool KnowsSize() const {
+    return size_measured && (size_bytes != 0 || meter == nullptr || meter->bytes_since == 0);
+  }
+
   std::unique_ptr<RangeMeter> meter;  // Null: nothing to do lately, or does not lead.
   // A hash of the bounds, and when they were seen first. Followers keep both, too.
   uint64_t bounds = 0;
@@ -63,7 +68,8 @@ struct RangeLoadState {
   // Of the leadership and the bounds that the rest belongs to; 0: none yet.
   uint64_t identity = 0;
   consensus::Instant since;  // When this identity was seen first.
-  uint64_t size_bytes = 0;   // As the engine said last; 0: it was not asked.
+  bool size_measured = false;
+  uint64_t size_bytes = 0;  // As the engine said last, or 0 without `size_measured`.
   uint64_t data_bytes =
       0;  // The part that a split divides. The rest are sessions, which it copies.
 };

@@ -27,6 +27,10 @@ using type::v1::SplitThresholds;
 // Placement relies on these sizes too, so the threshold's growth does not count here.
 constexpr uint64_t kSizeParts = 16;
 constexpr Duration kSizeAge = std::chrono::seconds(60);
+// A small range would show a far too low size for that long. So a size is also stale after
+// kGrownSizeAge, if more than 1/kGrownSizeParts of itself was written.
+constexpr uint64_t kGrownSizeParts = 4;
+constexpr Duration kGrownSizeAge = std::chrono::seconds(5);
 // An oversized range refuses data for this long after a review.
 constexpr Duration kFullFor = std::chrono::seconds(10);
 // Limits the replicas looked at per quiet range that is wanted, since most may be followers.
@@ -259,6 +263,7 @@ bool LoadReviewer::FollowLeadership(const ClockReading& now, Replica* replica) {
   if (!replicas_->Leads(replica->range())) {
     load.meter.reset();
     load.identity = load.size_bytes = load.data_bytes = 0;
+    load.size_measured = false;
     return false;
   }
   const uint64_t identity = IdentityOf(replica->descriptor(), replica->group().core().term());
@@ -268,6 +273,7 @@ bool LoadReviewer::FollowLeadership(const ClockReading& now, Replica* replica) {
   load.identity = identity;
   load.since = now.boot;
   load.size_bytes = load.data_bytes = 0;
+  load.size_measured = false;
   return true;
 }
 
@@ -292,9 +298,9 @@ void LoadReviewer::RefreshSizeIfStale(const ClockReading& now, const RangeReview
   RangeMeter* meter = replica->load().meter.get();
   const bool known = meter != nullptr && meter->size_asked != Instant::min();
   const uint64_t threshold = std::min(review.thresholds.size_bytes(), review.base_threshold_bytes);
-  if (known && meter->bytes_since < threshold / kSizeParts &&
-      now.boot < meter->size_asked + kSizeAge) {
-    return;
+  if (known && replica->load().size_measured && meter->bytes_since < threshold / kSizeParts) {
+    const bool grown = meter->bytes_since > replica->load().size_bytes / kGrownSizeParts;
+    if (now.boot < meter->size_asked + (grown ? kGrownSizeAge : kSizeAge)) return;
   }
   RefreshSize(now, replica);
 }
@@ -307,6 +313,7 @@ void LoadReviewer::RefreshSize(const ClockReading& now, Replica* replica) {
   replica->load().data_bytes = engine_->ApproximateBytes(spans[0].begin, spans[0].end);
   replica->load().size_bytes =
       replica->load().data_bytes + engine_->ApproximateBytes(sessions.begin, sessions.end);
+  replica->load().size_measured = true;
   RangeMeter* meter = replica->load().meter.get();
   if (meter == nullptr) return;
   meter->bytes_since = 0;
@@ -318,6 +325,7 @@ RangeLoad LoadReviewer::LoadOf(const ClockReading& now, Replica* replica) {
   RangeLoad load;
   load.set_range_id(replica->range().value());
   load.set_size_bytes(state.size_bytes);
+  load.set_size_unknown(!state.KnowsSize());
   load.set_series(SeriesOf(*replica, *engine_));
   load.set_age_seconds(WholeSeconds(now.boot - state.bounds_since));
   load.set_observed_seconds(

@@ -82,6 +82,7 @@ Census CensusOf(const ReplicaTable& replicas, const ClockReading& now) {
       Census::Collection& collection = census.collections[descriptor.collection_id()];
       ++collection.ranges;
       collection.size_bytes += replica->load().size_bytes;
+      if (!replica->load().KnowsSize()) ++collection.unsized_ranges;
     }
     for (const consensus::MemberProgress& member : replica->group().core().ListProgress(now)) {
       const auto* found = FindReplica(descriptor, member.id);

@@ -19,6 +19,7 @@ struct Census {
   struct Collection {
     uint64_t ranges = 0;
     uint64_t size_bytes = 0;
+    uint64_t unsized_ranges = 0;  // These are missing from `size_bytes`.
   };
   // A member that needs a snapshot, grants no lease, or cannot write and has fallen behind.
   struct Lagging {

@@ -109,6 +109,13 @@ void SumUpCollections(const range::Census& census, const std::vector<type::v1::R
     use->set_collection_id(id);
     use->set_ranges(collection.ranges);
     use->set_size_bytes(collection.size_bytes);
+    use->set_unsized_ranges(collection.unsized_ranges);
+  }
+  for (const type::v1::RangeDescriptor* led : census.led_ranges) {
+    if (led->vacant()) continue;
+    admin::v1::CollectionUse* use = uses.at(led->collection_id());
+    if (led->dropped()) use->set_dropped(true);
+    for (const auto& replica : led->replicas()) AddStoreOfCollection(replica.store_id(), use);
   }
   for (const type::v1::RangeLoad& load : loads) {
     const type::v1::RangeDescriptor* range = router.Find(load.range_id());

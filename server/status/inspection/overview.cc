@@ -10,6 +10,13 @@
 
 namespace rasputin::server {
 
+void AddStoreOfCollection(uint64_t store_id, admin::v1::CollectionUse* use) {
+  auto* ids = use->mutable_store_ids();
+  if (std::binary_search(ids->begin(), ids->end(), store_id)) return;
+  ids->Add(store_id);
+  std::sort(ids->begin(), ids->end());
+}
+
 admin::v1::GetOverviewResponse MakeOverview(const Survey& survey) {
   admin::v1::GetOverviewResponse overview;
   overview.set_cluster_id(survey.cluster_id);
@@ -34,6 +41,9 @@ admin::v1::GetOverviewResponse MakeOverview(const Survey& survey) {
       sum.set_collection_id(part.collection_id());
       sum.set_ranges(sum.ranges() + part.ranges());
       sum.set_size_bytes(sum.size_bytes() + part.size_bytes());
+      sum.set_unsized_ranges(sum.unsized_ranges() + part.unsized_ranges());
+      if (part.dropped()) sum.set_dropped(true);
+      for (const uint64_t id : part.store_ids()) AddStoreOfCollection(id, &sum);
       sum.set_reads_per_second(sum.reads_per_second() + part.reads_per_second());
       sum.set_writes_per_second(sum.writes_per_second() + part.writes_per_second());
       if (part.has_keyspace()) AddKeyspaceUse(part.keyspace(), sum.mutable_keyspace());

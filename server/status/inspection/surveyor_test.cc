@@ -27,6 +27,8 @@ InspectResponse AnswerOf(uint64_t cluster, uint64_t store, uint64_t wall_us = kN
   admin::v1::CollectionUse* use = answer.mutable_activity()->add_collections();
   use->set_collection_id(2);
   use->set_ranges(10);
+  use->set_unsized_ranges(1);
+  use->add_store_ids(store % 2 + 1);
   answer.mutable_activity()->add_decisions()->set_at_ms(store);
   return answer;
 }
@@ -77,6 +79,9 @@ TEST(Surveyor, AsksMoreStoresThanItHasThreads) {
   for (uint64_t id = 2; id <= 100; ++id) answers.emplace_back(AnswerOf(7, id));
   const admin::v1::GetOverviewResponse overview = MakeOverview(AskStores(answers));
   EXPECT_EQ(overview.collections(0).ranges(), 1000u);
+  EXPECT_EQ(overview.collections(0).unsized_ranges(), 100u);
+  ASSERT_EQ(overview.collections(0).store_ids_size(), 2);
+  EXPECT_EQ(overview.collections(0).store_ids(0), 1u);
   ASSERT_EQ(overview.decisions_size(), 50);
   EXPECT_EQ(overview.decisions(0).at_ms(), 100u);
 }

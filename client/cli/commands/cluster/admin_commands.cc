@@ -49,7 +49,7 @@ int RangeLs(const Context& context) {
   if (const auto response = admin.ListLoads(kLoadsShown); response.ok()) {
     for (const auto& one : response->ranges()) {
       loads[one.load().range_id()] = one.load();
-      sizes[one.load().range_id()] = one.load().size_bytes();
+      if (!one.load().size_unknown()) sizes[one.load().range_id()] = one.load().size_bytes();
     }
     for (const auto& store : response->stores()) AddSizes(store.load(), &sizes);
   }

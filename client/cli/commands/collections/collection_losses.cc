@@ -168,6 +168,10 @@ absl::StatusOr<std::string> SizeOfCollection(Admin* admin, const std::string& na
   for (size_t i = 0; i < ranges->size() && status.ok(); ++i) {
     const auto report = admin->DescribeRange((*ranges)[i].range().range_id());
     status = report.status();
+    // Only a leader measures its range.
+    if (report.ok() && report->approximate_bytes() == 0 && !report->serving()) {
+      status = absl::UnavailableError("a range has no leader, so its size is not known");
+    }
     if (report.ok()) bytes += report->approximate_bytes();
   }
   // A range that is missing is no sign that the collection is.
