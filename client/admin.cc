@@ -318,8 +318,7 @@ absl::StatusOr<std::vector<admin::v1::RangeRoute>> Admin::ListRanges(
   admin::v1::ListRangesRequest request;
   request.set_collection(collection);
   do {
-    absl::StatusOr<admin::v1::ListRangesResponse> page =
-        impl_->Call<DirectoryService>(false, &DirectoryService::Stub::ListRanges, request);
+    absl::StatusOr<admin::v1::ListRangesResponse> page = ListRangesPage(request);
     if (!page.ok()) return page.status();
     for (admin::v1::RangeRoute& route : *page->mutable_routes()) {
       routes.push_back(std::move(route));
@@ -327,6 +326,11 @@ absl::StatusOr<std::vector<admin::v1::RangeRoute>> Admin::ListRanges(
     request.set_from_key(page->resume_key());
   } while (!request.from_key().empty());
   return routes;
+}
+
+absl::StatusOr<admin::v1::ListRangesResponse> Admin::ListRangesPage(
+    const admin::v1::ListRangesRequest& request) {
+  return impl_->Call<DirectoryService>(false, &DirectoryService::Stub::ListRanges, request);
 }
 
 absl::StatusOr<admin::v1::DescribeRangeResponse> Admin::DescribeRange(uint64_t range_id) {

@@ -65,6 +65,8 @@ class Admin {
       const admin::v1::LookupRangeRequest& request);
   // All pages. `collection` "": of all collections.
   absl::StatusOr<std::vector<admin::v1::RangeRoute>> ListRanges(const std::string& collection);
+  absl::StatusOr<admin::v1::ListRangesResponse> ListRangesPage(
+      const admin::v1::ListRangesRequest& request);
   absl::StatusOr<admin::v1::DescribeRangeResponse> DescribeRange(uint64_t range_id);
   absl::StatusOr<admin::v1::SplitRangeResponse> SplitRange(
       const admin::v1::SplitRangeRequest& request);

@@ -87,6 +87,10 @@ HttpResponse RenderConsoleAnswer(ConsoleTopic topic, const absl::StatusOr<std::s
       return RenderAs<admin::v1::GetHeatMapResponse>(*result, keys);
     case ConsoleTopic::kCollections:
       return RenderAs<admin::v1::ListCollectionsResponse>(*result, keys);
+    case ConsoleTopic::kRanges:
+      return RenderAs<admin::v1::ListRangesResponse>(*result, keys);
+    case ConsoleTopic::kLoads:
+      return RenderAs<admin::v1::ListLoadsResponse>(*result, keys);
     case ConsoleTopic::kRange:
       break;
   }

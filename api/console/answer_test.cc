@@ -45,6 +45,8 @@ TEST(ConsoleAnswer, WithHiddenKeysHasNoBytesAndOnlyTheseTexts) {
   AddPublicTexts<GetHeatMapResponse>(ConsoleTopic::kHeat, &texts);
   AddPublicTexts<ListCollectionsResponse>(ConsoleTopic::kCollections, &texts);
   AddPublicTexts<DescribeRangeResponse>(ConsoleTopic::kRange, &texts);
+  AddPublicTexts<ListRangesResponse>(ConsoleTopic::kRanges, &texts);
+  AddPublicTexts<ListLoadsResponse>(ConsoleTopic::kLoads, &texts);
   EXPECT_THAT(
       texts, UnorderedElementsAre("Problem.id", "Problem.text", "Problem.advice", "Problem.command",
                                   "StoreDescriptor.peer_address", "StoreDescriptor.client_address",
@@ -120,6 +122,20 @@ TEST(ConsoleAnswer, ALargeOverviewKeepsAllStoresAndTheBusiestCollection) {
   EXPECT_EQ(json["stores"].size(), 100u);
   EXPECT_FALSE(json["stores"][99]["clients"].empty());
   EXPECT_EQ(json["collections"].back()["collection_id"], "10000");
+}
+
+TEST(ConsoleAnswer, RangesWithTheLongestBoundsKeepTheFirstAndSayThatMoreFollow) {
+  ListRangesResponse list;
+  for (int id = 1; id <= 51; ++id) {
+    auto* range = list.add_routes()->mutable_range();
+    range->set_range_id(id);
+    range->set_start_key(std::string(8200, 'a'));
+    range->set_end_key(std::string(8200, 'b'));
+  }
+  const nlohmann::json json = Shortened(ConsoleTopic::kRanges, list);
+  EXPECT_EQ(json["routes"].size(), 12u);
+  EXPECT_EQ(json["routes"][0]["range"]["range_id"], "1");
+  EXPECT_NE(json["resume_key"], "");
 }
 
 TEST(ConsoleAnswer, ManyProblemsKeepTheFirst) {

@@ -180,7 +180,8 @@ bool Console::MakeRoom(ConsoleTopic topic, Time now) {
     ++it;
   }
   // The topics without parameters have only one question each.
-  return questions < (topic == ConsoleTopic::kHeat ? kHeatQuestionsMax : kRangeQuestionsMax);
+  const bool asks_many = topic == ConsoleTopic::kHeat || topic == ConsoleTopic::kRanges;
+  return questions < (asks_many ? kHeatQuestionsMax : kRangeQuestionsMax);
 }
 
 }  // namespace rasputin::api

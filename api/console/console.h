@@ -41,7 +41,8 @@ class Console {
   static constexpr std::chrono::seconds kKeepTime{1};
   // No further request waits for a call that is older than this.
   static constexpr std::chrono::seconds kCallTimeMax{8};
-  // These count the different questions that are under way or kept.
+  // These count the different questions that are under way or kept. The first limit also
+  // applies to lists of ranges, which ask many stores too.
   static constexpr size_t kHeatQuestionsMax = 16;
   static constexpr size_t kRangeQuestionsMax = 64;
   static constexpr size_t kWaitersMax = 512;  // This many requests may wait for one call.

@@ -7,12 +7,14 @@
 #include <utility>
 #include <vector>
 
+#include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "api/messages/message_text.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
 #include "rasputin/admin/v1/admin.pb.h"
 #include "rasputin/kv/v1/kv.pb.h"
+#include "rasputin/timeseries/v1/timeseries.pb.h"
 
 namespace rasputin::api {
 namespace {
@@ -211,6 +213,33 @@ TEST_F(ConsoleTest, AHugeValueIsCutAndThePageGoesOnBehindIt) {
   EXPECT_LT(asked.response()->body.size(), 1000u);
   EXPECT_THAT(asked.response()->body, Not(HasSubstr("<")));
   EXPECT_THAT(asked.response()->body, HasSubstr(R"("next":{"start":"61ff3c00")"));
+}
+
+TEST_F(ConsoleTest, AMetricShowsOnlyItsOwnCellsWithExactValues) {
+  const Asked asked = Browse("view=cells&name=637075");
+  timeseries::v1::ScanResponse page;
+  page.add_cells()->set_metric("cpu");
+  timeseries::v1::Histogram* values = page.mutable_cells(0)->mutable_histogram();
+  values->set_sum(123456789.25);
+  values->set_min(-1e-300);
+  values->set_max(1e6);
+  values->set_last(0.1);
+  page.add_cells()->set_metric("cpu.idle");
+  page.set_next_page_token("more");
+  calls_.at(0).done(page.SerializeAsString());
+  const std::string body = asked.response()->body;
+  EXPECT_THAT(body, HasSubstr(absl::Base64Escape(
+                        "count 0, sum 123456789.25, min -1e-300, max 1000000, last 0.1")));
+  EXPECT_THAT(body, Not(HasSubstr(absl::Base64Escape("cpu.idle{}"))));
+  EXPECT_THAT(body, Not(HasSubstr("next")));
+}
+
+TEST_F(ConsoleTest, AListOfRangesBeginsAtAnIdAndNeverAtAKey) {
+  Get("/console/ranges", "collection_id=9&from_range_id=7&from_key=61", "");
+  admin::v1::ListRangesRequest request;
+  ASSERT_TRUE(request.ParseFromString(calls_.at(0).request));
+  EXPECT_EQ(request.from_key(), std::string(7, '\0') + '\x09');
+  EXPECT_EQ(request.from_range_id(), 7u);
 }
 
 TEST_F(ConsoleTest, AConsoleWithoutASecretShowsNobodyNamesOrData) {

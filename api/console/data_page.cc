@@ -2,6 +2,9 @@
 
 #include "api/console/data_page.h"
 
+#include <array>
+#include <charconv>
+#include <cmath>
 #include <cstdint>
 #include <map>
 #include <optional>
@@ -32,10 +35,19 @@ struct DataRow {
   uint64_t size_bytes = 0;  // This is the size of the whole value.
   uint64_t time_ms = 0;     // It is 0 if it is not known.
   std::string facts;
-  uint64_t number = 0;  // This is a record's offset or a partition.
+  uint64_t number = 0;      // This is a record's offset or a partition.
+  uint64_t expires_ms = 0;  // It is 0 for what does not expire.
 };
 
 uint64_t TimeOfVersion(uint64_t version) { return version >> 16; }
+
+// Returns the fewest digits that give the same double when they are read.
+std::string ExactNumberText(double value) {
+  const bool plain = value == 0 || (std::abs(value) >= 1e-6 && std::abs(value) < 1e21);
+  std::array<char, 64> text{};
+  const auto format = plain ? std::chars_format::fixed : std::chars_format::scientific;
+  return {text.data(), std::to_chars(text.data(), text.data() + text.size(), value, format).ptr};
+}
 
 template <typename Map>
 std::string JoinSorted(const Map& pairs) {
@@ -54,7 +66,8 @@ class DataPage {
     stream_is_cut_ = encoded.size() >= kDataStreamBytesMax;
     Fill(answer);
     return absl::StrCat(R"({"rows":[)", absl::StrJoin(rows_, ","), R"(],"incomplete":)",
-                        incomplete_ ? "true" : "false", question_.single ? "" : next_, "}");
+                        incomplete_ ? "true" : "false", end_offset_, question_.single ? "" : next_,
+                        "}");
   }
 
  private:
@@ -91,7 +104,9 @@ class DataPage {
   const DataQuestion& question_;
   bool stream_is_cut_ = false;
   std::vector<std::string> rows_;
+  // These two are members of the JSON object, or empty.
   std::string next_;
+  std::string end_offset_;
   bool incomplete_ = false;
 };
 
@@ -104,16 +119,16 @@ void DataPage::Add(const DataRow& row) {
       R"({"name":")", absl::Base64Escape(row.name.substr(0, kDataNameBytesMax)), R"(","value":")",
       absl::Base64Escape(row.value.substr(0, value_bytes)), R"(","facts":")",
       absl::Base64Escape(facts), R"(","size_bytes":")", row.size_bytes, R"(","time_ms":")",
-      row.time_ms, R"(","number":")", row.number, R"("})"));
+      row.time_ms, R"(","number":")", row.number, R"(","expires_ms":")", row.expires_ms, R"("})"));
 }
 
 void DataPage::Fill(const kv::v1::ScanResponse& answer) {
   for (const kv::v1::KeyValue& row : answer.rows()) {
     if (full()) return GoOnAt(row.key());
     std::string facts = absl::StrCat("version ", row.version());
-    if (row.expires() != 0) absl::StrAppend(&facts, ", expires at version ", row.expires());
     if (row.lease_id() != 0) absl::StrAppend(&facts, ", lease ", row.lease_id());
-    Add({row.key(), row.value(), row.value().size(), TimeOfVersion(row.version()), facts});
+    Add({row.key(), row.value(), row.value().size(), TimeOfVersion(row.version()), facts, 0,
+         TimeOfVersion(row.expires())});
   }
   if (!stream_is_cut_ || answer.rows().empty()) return;
   const std::string after = LeastKeyAbove(answer.rows().rbegin()->key());
@@ -153,6 +168,7 @@ void DataPage::Fill(const log::v1::DescribeResponse& answer) {
 }
 
 void DataPage::Fill(const log::v1::ReadResponse& answer) {
+  end_offset_ = absl::StrCat(R"(,"end_offset":")", answer.end_offset(), "\"");
   for (const log::v1::Batch& batch : answer.batches()) {
     uint64_t offset = batch.first_offset();
     for (const log::v1::Record& record : batch.records()) {
@@ -199,13 +215,20 @@ void DataPage::Fill(const timeseries::v1::ListMetricsResponse& answer) {
 }
 
 void DataPage::Fill(const timeseries::v1::ScanResponse& answer) {
-  const bool at_end = AddSlice(answer.cells(), [this](const timeseries::v1::Cell& cell) {
-    const timeseries::v1::Histogram& values = cell.histogram();
-    const std::string series = absl::StrCat(cell.metric(), "{", JoinSorted(cell.labels()), "}");
-    Add({series, "", 0, cell.time_ms(),
-         absl::StrCat("count ", values.count(), ", sum ", values.sum(), ", min ", values.min(),
-                      ", max ", values.max(), ", last ", values.last())});
+  // The scan takes the name as a prefix. The cells of the metric itself come before all others.
+  std::vector<const timeseries::v1::Cell*> own;
+  for (const timeseries::v1::Cell& cell : answer.cells()) {
+    if (cell.metric() == question_.name) own.push_back(&cell);
+  }
+  const bool at_end = AddSlice(own, [this](const timeseries::v1::Cell* cell) {
+    const timeseries::v1::Histogram& values = cell->histogram();
+    const std::string series = absl::StrCat(cell->metric(), "{", JoinSorted(cell->labels()), "}");
+    Add({series, "", 0, cell->time_ms(),
+         absl::StrCat("count ", values.count(), ", sum ", ExactNumberText(values.sum()), ", min ",
+                      ExactNumberText(values.min()), ", max ", ExactNumberText(values.max()),
+                      ", last ", ExactNumberText(values.last()))});
   });
+  if (own.size() < static_cast<size_t>(answer.cells_size())) return;
   if (at_end && !answer.next_page_token().empty()) GoOnAt(answer.next_page_token());
 }
 

@@ -15,7 +15,8 @@
 namespace rasputin::api {
 
 // `result` is the encoded answer to CallFor(question). The page has `rows`, `incomplete`, and
-// `next` with the `start` and `offset` of the next page unless it is the last.
+// `next` with the `start` and `offset` of the next page unless it is the last. A page of records
+// also has the `end_offset` of its partition.
 HttpResponse RenderDataPage(const DataQuestion& question,
                             const absl::StatusOr<std::string>& result);
 

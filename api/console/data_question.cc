@@ -47,7 +47,13 @@ DataCall RecordsCall(const DataQuestion& question) {
   log::v1::ReadRequest request;
   request.set_stream(question.name);
   request.set_partition(question.partition);
-  request.set_from_offset(question.offset);
+  if (question.at_end) {
+    request.set_from_end(true);
+  } else if (question.time_ms != 0) {
+    request.set_from_time_ms(question.time_ms);
+  } else {
+    request.set_from_offset(question.offset);
+  }
   request.set_skip_trimmed(!question.single);
   request.set_limit(question.single ? 1 : kDataRowsMax + 1);
   return Encode(kDataRecordsPath, question, request);
@@ -68,6 +74,8 @@ absl::StatusOr<DataQuestion> ParseDataQuestion(absl::string_view query) {
   question.name = parameters.Bytes("name");
   question.start = parameters.Bytes("start");
   question.offset = parameters.Number<uint64_t>("offset");
+  question.time_ms = parameters.Number<uint64_t>("time_ms");
+  question.at_end = parameters.Number<uint32_t>("at_end") != 0;
   question.partition = parameters.Number<uint32_t>("partition");
   question.single = parameters.Number<uint32_t>("single") != 0;
   if (!parameters.status().ok()) return parameters.status();

@@ -51,6 +51,10 @@ struct DataQuestion {
   // the number of rows that are passed over.
   std::string start;
   uint64_t offset = 0;
+  // A page of records begins at this time instead, unless it is 0. With `at_end`, it begins behind
+  // the newest record, and so only tells where that is.
+  uint64_t time_ms = 0;
+  bool at_end = false;
   uint32_t partition = 0;
   bool single = false;  // Only the key `name` or the record at `offset` is wanted, in detail.
 };

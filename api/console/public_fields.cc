@@ -46,8 +46,9 @@ void AllowSharedTypes(FieldSet* fields) {
       "range_id size_bytes reads_per_second writes_per_second read_bytes_per_second "
       "written_bytes_per_second cpu_cores peak_requests_per_second observed_seconds age_seconds "
       "peak_read_bytes_per_second peak_written_bytes_per_second peak_cpu_cores store_share "
-      "turn_cores",
+      "turn_cores hot_share size_unknown",
       fields);
+  Allow<HotKey>("share write_share is_item", fields);
   Allow<OperationLoad>("operation latency_us size_bytes", fields);
   Allow<Histogram>("buckets", fields);
   Allow<HistogramBucket>("bucket count", fields);
@@ -61,16 +62,21 @@ void AllowAnswers(FieldSet* fields) {
   Allow<ComparisonSummary>("compared_ranges uncompared_ranges age_seconds", fields);
   Allow<Problem>("id severity store_id range_ids text advice command", fields);
 
-  Allow<GetOverviewResponse>("cluster_id store_id now_ms ranges stores collections decisions",
-                             fields);
+  Allow<GetOverviewResponse>(
+      "cluster_id store_id now_ms ranges stores collections decisions slow_calls", fields);
   Allow<StoreOverview>(
       "store reachable program uptime_seconds not_ready replicas leaders load disk_bytes "
       "disk_free_bytes connections clients waits",
       fields);
-  Allow<ClientGroup>("connections open_calls calls age_seconds", fields);
+  Allow<ClientGroup>(
+      "connections open_calls calls age_seconds operations_per_second bytes_per_second "
+      "errors_per_second limited_per_second others",
+      fields);
   Allow<Wait>("waiter count waits_for collection_id range_id longest_ms idle", fields);
   Allow<CollectionUse>(
-      "collection_id ranges size_bytes reads_per_second writes_per_second keyspace", fields);
+      "collection_id ranges size_bytes reads_per_second writes_per_second keyspace "
+      "unsized_ranges store_ids dropped",
+      fields);
   Allow<KeyspaceUse>(
       "revision compacted_revision keys live_bytes old_bytes leases watches watch_lag loading",
       fields);
@@ -79,7 +85,11 @@ void AllowAnswers(FieldSet* fields) {
                             fields);
   Allow<HeatColumn>("start_ms unknown_store_ids calls", fields);
   Allow<CallFigures>("per_second errors_per_second p50_us p99_us", fields);
-  Allow<SlowCall>("at_ms store_id method duration_us code", fields);
+  Allow<SlowCall>(
+      "at_ms store_id method duration_us code phases stuck_in range_id leader_store_id "
+      "collection_id",
+      fields);
+  Allow<PhaseTime>("phase duration_us", fields);
   Allow<HeatRow>("collection_id range_id ranges per_second", fields);
   Allow<HeatEvent>("at_ms kind range_id other_range_id store_id row", fields);
 
@@ -89,8 +99,12 @@ void AllowAnswers(FieldSet* fields) {
       "range store_id leader_store_id serving term committed_index applied_index last_index "
       "lease_left approximate_bytes members load operations decisions thresholds floor_version "
       "locks oldest_lock_version waiting_requests keeps_history oldest_version "
-      "history_retention_ms history_holds",
+      "history_retention_ms history_holds hot_keys",
       fields);
+  Allow<ListRangesResponse>("routes", fields);
+  Allow<RangeRoute>("range leader_store_id", fields);
+  Allow<ListLoadsResponse>("ranges", fields);
+  Allow<RangeActivity>("route load hot_keys", fields);
   Allow<MemberStatus>("replica_id store_id match_index bound supported needs_snapshot", fields);
 }
 

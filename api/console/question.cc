@@ -10,6 +10,10 @@
 namespace rasputin::api {
 namespace {
 
+// The page shows one range less, and begins its next page with the last.
+constexpr uint32_t kConsoleRangesListed = 51;
+constexpr uint32_t kConsoleLoadsListed = 20;
+
 absl::StatusOr<ConsoleQuestion> HeatQuestion(QueryParameters parameters) {
   admin::v1::GetHeatMapRequest request;
   request.set_span_seconds(parameters.Number<uint32_t>("span_seconds"));
@@ -36,6 +40,26 @@ absl::StatusOr<ConsoleQuestion> RangeQuestion(QueryParameters parameters) {
   return ConsoleQuestion{ConsoleTopic::kRange, request.SerializeAsString()};
 }
 
+// It takes no key, because a caller who may not see the bounds could find them by bisection.
+absl::StatusOr<ConsoleQuestion> RangesQuestion(QueryParameters parameters) {
+  admin::v1::ListRangesRequest request;
+  // RangeDescriptor.start_key begins with the id of the collection.
+  const auto collection_id = parameters.Number<uint64_t>("collection_id");
+  for (int shift = 56; shift >= 0; shift -= 8) {
+    request.mutable_from_key()->push_back(static_cast<char>(collection_id >> shift));
+  }
+  request.set_from_range_id(parameters.Number<uint64_t>("from_range_id"));
+  request.set_limit(kConsoleRangesListed);
+  if (!parameters.status().ok()) return parameters.status();
+  return ConsoleQuestion{ConsoleTopic::kRanges, request.SerializeAsString()};
+}
+
+ConsoleQuestion LoadsQuestion() {
+  admin::v1::ListLoadsRequest request;
+  request.set_limit(kConsoleLoadsListed);
+  return {ConsoleTopic::kLoads, request.SerializeAsString()};
+}
+
 absl::StatusOr<ConsoleQuestion> CollectionsQuestion(QueryParameters parameters) {
   admin::v1::ListCollectionsRequest request;
   request.set_after_id(parameters.Number<uint64_t>("after_id"));
@@ -52,8 +76,11 @@ absl::StatusOr<ConsoleQuestion> ParseConsoleQuestion(absl::string_view name,
   if (name == "collections") return CollectionsQuestion(QueryParameters(query));
   if (name == "heat") return HeatQuestion(QueryParameters(query));
   if (name == "range") return RangeQuestion(QueryParameters(query));
+  if (name == "ranges") return RangesQuestion(QueryParameters(query));
+  if (name == "loads") return LoadsQuestion();
   return absl::NotFoundError(
-      "There is no such path. Ask for problems, overview, heat, collections, range or data.");
+      "There is no such path. Ask for problems, overview, heat, collections, range, ranges, loads "
+      "or data.");
 }
 
 const char* RpcPathOf(ConsoleTopic topic) {
@@ -68,6 +95,10 @@ const char* RpcPathOf(ConsoleTopic topic) {
       return "/rasputin.admin.v1.CollectionService/ListCollections";
     case ConsoleTopic::kRange:
       return "/rasputin.admin.v1.ClusterService/DescribeRange";
+    case ConsoleTopic::kRanges:
+      return "/rasputin.admin.v1.DirectoryService/ListRanges";
+    case ConsoleTopic::kLoads:
+      return "/rasputin.admin.v1.ClusterService/ListLoads";
   }
   return "";
 }

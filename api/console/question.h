@@ -14,7 +14,7 @@
 
 namespace rasputin::api {
 
-enum class ConsoleTopic { kProblems, kOverview, kHeat, kCollections, kRange };
+enum class ConsoleTopic { kProblems, kOverview, kHeat, kCollections, kRange, kRanges, kLoads };
 
 struct ConsoleQuestion {
   ConsoleTopic topic = ConsoleTopic::kProblems;

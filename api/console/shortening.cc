@@ -53,7 +53,8 @@ bool Shorten(admin::v1::GetOverviewResponse* answer) {
     KeepFirst(longest / 2, store.mutable_clients());
     KeepFirst(longest / 2, store.mutable_waits());
   }
-  return entries > 0 || KeepFirstHalf(answer->mutable_stores());
+  return entries > 0 || KeepFirstHalf(answer->mutable_slow_calls()) ||
+         KeepFirstHalf(answer->mutable_stores());
 }
 
 bool Shorten(admin::v1::GetHeatMapResponse* answer) {
@@ -96,6 +97,17 @@ bool Shorten(admin::v1::ListCollectionsResponse* answer) {
 
 bool Shorten(admin::v1::DescribeRangeResponse* answer) {
   return KeepFirst(0, answer->mutable_operations()) || KeepFirstHalf(answer->mutable_decisions());
+}
+
+bool Shorten(admin::v1::ListRangesResponse* answer) {
+  const int kept = answer->routes_size() / 2;
+  if (kept == 0) return false;
+  answer->set_resume_key(answer->routes(kept).range().start_key());
+  return KeepFirst(kept, answer->mutable_routes());
+}
+
+bool Shorten(admin::v1::ListLoadsResponse* answer) {
+  return KeepFirst(0, answer->mutable_stores()) || KeepFirstHalf(answer->mutable_ranges());
 }
 
 }  // namespace rasputin::api

@@ -12,7 +12,8 @@ namespace rasputin::api {
 
 // The critical problems stay longest.
 bool Shorten(admin::v1::ListProblemsResponse* answer);
-// The lists of clients, waits and collections go first. The busiest collections stay longest.
+// The lists of clients, waits and collections go first, and then the slow calls. The busiest
+// collections stay longest.
 bool Shorten(admin::v1::GetOverviewResponse* answer);
 // The oldest columns go, together with their events.
 bool Shorten(admin::v1::GetHeatMapResponse* answer);
@@ -20,6 +21,10 @@ bool Shorten(admin::v1::GetHeatMapResponse* answer);
 bool Shorten(admin::v1::ListCollectionsResponse* answer);
 // The histograms and decisions go.
 bool Shorten(admin::v1::DescribeRangeResponse* answer);
+// The last ranges go.
+bool Shorten(admin::v1::ListRangesResponse* answer);
+// The stores go, and then the quieter ranges.
+bool Shorten(admin::v1::ListLoadsResponse* answer);
 
 }  // namespace rasputin::api
 

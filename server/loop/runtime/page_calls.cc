@@ -28,6 +28,8 @@ std::optional<Rpc> FrontMethodOfPage(const std::string& path) {
   const std::pair<const char*, Rpc> methods[] = {
       {api::RpcPathOf(api::ConsoleTopic::kRange), Rpc::kClusterDescribeRange},
       {api::RpcPathOf(api::ConsoleTopic::kCollections), Rpc::kCollectionListCollections},
+      {api::RpcPathOf(api::ConsoleTopic::kRanges), Rpc::kDirectoryListRanges},
+      {api::RpcPathOf(api::ConsoleTopic::kLoads), Rpc::kClusterListLoads},
       {api::kDataScanPath, Rpc::kKvScan},
       {api::kDataDumpPath, Rpc::kKeyspaceDump},
       {api::kDataStreamsPath, Rpc::kLogList},

@@ -63,6 +63,14 @@ absl::StatusOr<std::string> AskCluster(Admin* admin, const std::string& path,
   if (path == api::RpcPathOf(api::ConsoleTopic::kRange) && range.ParseFromString(request)) {
     return EncodedAnswer(admin->DescribeRange(range.range_id()));
   }
+  admin::v1::ListRangesRequest ranges;
+  if (path == api::RpcPathOf(api::ConsoleTopic::kRanges) && ranges.ParseFromString(request)) {
+    return EncodedAnswer(admin->ListRangesPage(ranges));
+  }
+  admin::v1::ListLoadsRequest loads;
+  if (path == api::RpcPathOf(api::ConsoleTopic::kLoads) && loads.ParseFromString(request)) {
+    return EncodedAnswer(admin->ListLoads(loads.limit()));
+  }
   return absl::UnimplementedError("`rasputin console` lacks this call. Report that as a bug.");
 }
 

@@ -215,6 +215,21 @@ TEST(SplitRange, AtTheStartOfARangeSucceedsWithoutASplit) {
   EXPECT_EQ(cluster.RangeCount(), 3u);
 }
 
+TEST(ListRanges, BeginsWithTheRangeOfAnId) {
+  FakeCluster cluster;
+  const FakeCall split = cluster.Call(1, Rpc::kClusterSplitRange, SplitAt("m"));
+  ASSERT_TRUE(split.ok());
+  admin::v1::ListRangesRequest request;
+  request.set_from_range_id(split.Body<admin::v1::SplitRangeResponse>().right().range_id());
+  const FakeCall call = cluster.Call(1, Rpc::kDirectoryListRanges, request);
+  ASSERT_TRUE(call.ok());
+  const auto response = call.Body<admin::v1::ListRangesResponse>();
+  ASSERT_EQ(response.routes_size(), 1);
+  EXPECT_EQ(response.routes(0).range().range_id(), request.from_range_id());
+  request.set_from_range_id(987654);
+  EXPECT_FALSE(cluster.Call(1, Rpc::kDirectoryListRanges, request).ok());
+}
+
 TEST(SplitRange, SixteenTimesGivesSixteenDistinctRangesFromOneBlockOfIds) {
   FakeCluster cluster;
   for (char c = 'b'; c <= 'p'; ++c) {
