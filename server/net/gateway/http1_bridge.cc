@@ -38,6 +38,7 @@ bool IsPassedOn(absl::string_view name, absl::string_view value) {
   if (name == "content-type") return !absl::StartsWith(value, "application/grpc");
   return name == "authorization" || name == "user-agent" || name == "origin" ||
          name == "content-encoding" || name == "rasputin-collection" || name == "grpc-timeout" ||
+         name == "rasputin-tag" || name == "traceparent" ||
          absl::StartsWith(name, "grpc-metadata-");
 }
 

@@ -8,6 +8,7 @@
 
 #include "server/front/calls/call_status.h"
 #include "server/net/rpc/etcd_refusals.h"
+#include "server/net/rpc/etcd_users.h"
 #include "server/os/clock/clock.h"
 
 namespace rasputin::server {
@@ -42,6 +43,10 @@ RelayedCall::RelayedCall(OpenCalls* calls, EventQueue* queue, const std::string&
   path_ = path;
   shape_ = shape;
   started_ = Now();
+}
+
+std::string RelayedCall::UserName() const {
+  return guarded_etcd_user_ == nullptr ? ServerCall::UserName() : guarded_etcd_user_->ShownName();
 }
 
 void RelayedCall::Start(absl::Cord request, consensus::Instant deadline, Receiver* receiver) {

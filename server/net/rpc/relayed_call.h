@@ -26,6 +26,7 @@
 
 namespace rasputin::server {
 
+class GuardedEtcdUser;
 class RelayedCall;
 
 // A kDuplex takes no further page while those that are not reported as written cost this much.
@@ -71,6 +72,7 @@ class RelayedCall final : public ServerCall, public std::enable_shared_from_this
               uint64_t stream_number = 0);
 
   uint64_t stream_number() const override { return stream_number_; }
+  std::string UserName() const override;
 
   // The following methods belong to the socket side.
   // Names a function that learns how the call ends, even if its client has gone. It runs inside the
@@ -80,6 +82,8 @@ class RelayedCall final : public ServerCall, public std::enable_shared_from_this
   }
   // Names the budget of the stream's port, or null. Call this before Start.
   void SetEtcdPortBudget(const EtcdPortBudget* budget) { etcd_port_budget_ = budget; }
+  // Says that `etcd_user` is this one, which learns its name. Call this before Start.
+  void SetGuardedEtcdUser(const GuardedEtcdUser* user) { guarded_etcd_user_ = user; }
   void Start(absl::Cord request, consensus::Instant deadline, Receiver* receiver);
   // Replaces Start for a call that the port has refused, so that the sink counts it.
   void ReportRefusal(absl::StatusCode code);
@@ -117,6 +121,7 @@ class RelayedCall final : public ServerCall, public std::enable_shared_from_this
   EventQueue* const queue_;
   const uint64_t stream_number_;
   const EtcdPortBudget* etcd_port_budget_ = nullptr;
+  const GuardedEtcdUser* guarded_etcd_user_ = nullptr;
   std::atomic<bool> has_failed_operations_{false};
   std::atomic<bool> page_waiting_{false};
   Receiver* receiver_ = nullptr;  // It belongs to the socket side.

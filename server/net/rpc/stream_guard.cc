@@ -235,6 +235,7 @@ CallResult StreamGuard::Authenticate(const std::string& user, const std::string&
 }
 
 void StreamGuard::Prepare(const absl::Cord& request, RelayedCall* call) {
+  call->SetGuardedEtcdUser(etcd_user_.get());
   if (etcd_user_ == nullptr) {
     call->principal = check_.principal();
     if (call->principal->proof() != Principal::Proof::kNone)
