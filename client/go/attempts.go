@@ -6,6 +6,8 @@ import (
 	"context"
 	"math/rand/v2"
 	"time"
+
+	"google.golang.org/grpc/codes"
 )
 
 const (
@@ -24,7 +26,7 @@ type attempts struct {
 	sentAs       *credentialSet
 	failingSince time.Time
 
-	waits, overloads, rejections int
+	waits, overloads, rejections, unanswered int
 }
 
 func beginAttempts(ctx context.Context, now time.Time, timeout time.Duration) attempts {
@@ -36,7 +38,7 @@ func beginAttempts(ctx context.Context, now time.Time, timeout time.Duration) at
 
 // next notes a failure. It returns the wait before the next attempt, or the error of the call.
 func (a *attempts) next(f *failure, endpoints int) (time.Duration, *Error) {
-	a.last = f.err
+	a.note(f.err, endpoints)
 	switch f.repeat {
 	case repeatFewTimes:
 		a.overloads++
@@ -54,6 +56,18 @@ func (a *attempts) next(f *failure, endpoints int) (time.Duration, *Error) {
 		return 0, a.outOfTime()
 	}
 	return wait, nil
+}
+
+// note keeps a node's reason for not serving until each endpoint has got no connection [L-2].
+func (a *attempts) note(err *Error, endpoints int) {
+	if a.unanswered++; !err.unreached {
+		a.unanswered = 0
+	}
+	explained := a.last != nil && a.last.Code == codes.Unavailable && a.last.Reason != "" &&
+		!a.last.unreached
+	if !err.unreached || !explained || a.unanswered >= endpoints {
+		a.last = err
+	}
 }
 
 // end returns what the user sees if the call ends with err [L-6].

@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"regexp"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -24,6 +25,8 @@ const (
 	// Closing a client waits so long for its recorders.
 	closingGrace = 5 * time.Second
 )
+
+var tagForm = regexp.MustCompile(`^[A-Za-z0-9._-]{1,64}$`)
 
 // Config says where the cluster is, and how to call it. Only Endpoints is required.
 type Config struct {
@@ -54,6 +57,9 @@ type Config struct {
 type ClientOptions struct {
 	_ struct{} // Literals must name their fields, so that later versions can add some.
 
+	// Tag names the program in `rasputin top` and among slow calls. It has at most 64 letters,
+	// digits, dots, hyphens and underscores.
+	Tag string
 	// ForceRouting calls the leaders that can be reached, whatever the endpoints are.
 	ForceRouting bool
 	// Logger gets repeats at the debug level, and outages as warnings. The default is
@@ -99,13 +105,17 @@ type Client struct {
 // it succeeds while the cluster is down.
 func New(config Config) (*Client, error) { return NewWithOptions(config, ClientOptions{}) }
 
-// NewWithOptions is [New] with a logger, interceptors or forced routing.
+// NewWithOptions is [New] with a tag, a logger, interceptors or forced routing.
 func NewWithOptions(config Config, options ClientOptions) (*Client, error) {
 	if min(config.Timeout, config.AttemptTimeout, config.SilenceTimeout) < 0 {
 		return nil, invalid("a timeout of the client is negative")
 	}
 	if config.DisableRouting && options.ForceRouting {
 		return nil, invalid("set only one of DisableRouting and ForceRouting")
+	}
+	if options.Tag != "" && !tagForm.MatchString(options.Tag) {
+		return nil, invalid("the tag must have 1 to 64 ASCII letters, digits, dots, hyphens and " +
+			"underscores")
 	}
 	delivery := cmp.Or(config.Timeout, deliveryTimeout)
 	config.Timeout = cmp.Or(config.Timeout, 10*time.Second)
@@ -117,7 +127,8 @@ func NewWithOptions(config Config, options ClientOptions) (*Client, error) {
 	if c.endpoints, err = newEndpoints(config.Endpoints); err != nil {
 		return nil, err
 	}
-	if c.credentials, err = openCredentials(config.CertsDir, config.TokenFile); err != nil {
+	c.credentials, err = openCredentials(config.CertsDir, config.TokenFile, options.Tag)
+	if err != nil {
 		return nil, err
 	}
 	c.config.Endpoints = nil

@@ -24,8 +24,8 @@ type credentialSet struct {
 	tls     *tls.Config // It is nil for plaintext. Sets that differ only in their token share it.
 	pem     string      // It has the content of all files from which tls was made.
 	token   string
-	headers metadata.MD
-	user    string // It is the name in the certificate.
+	headers metadata.MD // They have the token, and the client's tag [L-47].
+	user    string      // It is the name in the certificate.
 }
 
 // sameUser reports whether the cluster is sure to count the request ids of both sets together.
@@ -42,9 +42,12 @@ type credentialFiles struct {
 	reading sync.Mutex
 }
 
-func openCredentials(certsDir, tokenFile string) (*credentialFiles, error) {
+func openCredentials(certsDir, tokenFile, tag string) (*credentialFiles, error) {
 	files := &credentialFiles{certsDir: certsDir, tokenFile: tokenFile}
 	set := &credentialSet{}
+	if tag != "" {
+		set.headers = metadata.Pairs("rasputin-tag", tag)
+	}
 	if certsDir != "" {
 		var err error
 		if set, err = files.read(set); err != nil {
@@ -115,7 +118,8 @@ func (s *credentialSet) readToken(path string) error {
 	if s.token == "" || strings.ContainsFunc(s.token, unprintable) {
 		return invalid("%s does not hold one token", path)
 	}
-	s.headers = metadata.Pairs("authorization", "Bearer "+s.token)
+	s.headers = s.headers.Copy()
+	s.headers.Set("authorization", "Bearer "+s.token)
 	return nil
 }
 

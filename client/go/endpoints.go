@@ -306,8 +306,10 @@ func (e *endpoints) String() string {
 }
 
 func (e *endpoints) unreachable(cause string) *Error {
-	return newError(codes.Unavailable, ReasonStoreUnreachable,
+	err := newError(codes.Unavailable, ReasonStoreUnreachable,
 		"no node could be reached at %s; the last cause: %s", e, cause)
+	err.unreached = true
+	return err
 }
 
 // close ends all lookups and connections, and with them their calls.

@@ -8,8 +8,11 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"strings"
 
 	"google.golang.org/grpc/codes"
+
+	rasputinv1 "rasputin.example/rasputin.git/client/go/gen/rasputin/v1"
 )
 
 // Reason says why a call failed, more exactly than its code. It is empty if the error comes from
@@ -64,6 +67,7 @@ var (
 	// way.
 	ErrFailedPrecondition = errors.New("rasputin: failed precondition")
 	// ErrConflict means that other transactions were in the way until the timeout.
+	// Error.Conflict says where.
 	ErrConflict = errors.New("rasputin: conflict")
 	// ErrOverloaded means that the cluster has asked the client to slow down.
 	ErrOverloaded = errors.New("rasputin: overloaded")
@@ -104,6 +108,21 @@ var sentinelOfReason = map[Reason]error{
 	ReasonObjectGone:       ErrObjectGone,
 }
 
+// A ConflictKey is the key or interval on which a call has met another transaction.
+type ConflictKey struct {
+	_ struct{} // Literals must name their fields, so that later versions can add some.
+
+	// Collection is the name of its collection.
+	Collection string
+	// Key is the key, or the first key of the interval. It is cut after 1 KiB.
+	Key string
+	// IsInterval says that the conflict lies somewhere in an interval.
+	IsInterval bool
+	// End is the first key behind that interval. It is cut like Key, and is empty at the end of the
+	// collection.
+	End string
+}
+
 // Error is the type of all errors of this library. Besides the sentinels of this package, it
 // matches [context.Canceled] if the call was cancelled, and [context.DeadlineExceeded] if the call
 // ran out of time. In the latter case its fields tell of the last attempt.
@@ -120,8 +139,12 @@ type Error struct {
 	OldestVersion Version
 	// OldestOffset and EndOffset are the bounds of the partition, with [ReasonOffsetOutOfRange].
 	OldestOffset, EndOffset uint64
+	// Conflict is the key that was in the way, or nil if no node has named one. It comes with
+	// [ReasonConflict], and when a transaction that has lost a run runs out of time in a later one.
+	Conflict *ConflictKey
 
-	cause error
+	cause     error
+	unreached bool // The attempt has got no connection.
 }
 
 // Error returns the reason or the code, and the message.
@@ -150,6 +173,20 @@ func (e *Error) because(cause error) *Error {
 	return &changed
 }
 
+const conflictHint = "; the error's field Conflict has the key"
+
+// at returns the error with the key that a node has named, if there is one [L-46].
+func (e *Error) at(named *rasputinv1.ConflictKey) *Error {
+	if named == nil {
+		return e
+	}
+	changed := *e
+	changed.Message += conflictHint
+	changed.Conflict = &ConflictKey{Collection: named.Collection, Key: string(named.Key),
+		IsInterval: named.IsInterval, End: string(named.End)}
+	return &changed
+}
+
 // From such a clause on, a message denies a write or advises a repeat [L-6].
 var denial = regexp.MustCompile(`(?s)[:;]?[^:;]*\b(executed|again|retry|repeat|nothing)\b.*`)
 
@@ -158,7 +195,8 @@ func (e *Error) afterUnknown() *Error {
 	if e.Reason == ReasonInvalidArgument { // Each attempt has got this answer.
 		return e
 	}
-	last := cmp.Or(string(e.Reason), e.Code.String()) + ": " + e.Message
+	last := cmp.Or(string(e.Reason), e.Code.String()) + ": " +
+		strings.TrimSuffix(e.Message, conflictHint)
 	unknown := &Error{Code: codes.Unknown, Reason: e.Reason, Message: e.Message,
 		OutcomeUnknown: true, cause: e.cause}
 	if e.Reason != ReasonSessionExpired {

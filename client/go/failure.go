@@ -113,6 +113,9 @@ func judge(code codes.Code, message string, detail *rasputinv1.ErrorDetail) *fai
 	if code == codes.Unimplemented || strings.HasSuffix(message, "is the client newer?") {
 		f.err.Message = upgradeAdvice + ": " + message
 	}
+	if f.err.Reason == ReasonConflict {
+		f.err = f.err.at(detail.GetConflict())
+	}
 	return f
 }
 

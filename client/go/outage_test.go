@@ -6,6 +6,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"google.golang.org/grpc/codes"
 )
 
 func TestFailuresAreReportedAfterThreeSecondsAndThenEveryThirty(t *testing.T) {
@@ -32,5 +34,17 @@ func TestTwoFailuresFarApartAreNoOutage(t *testing.T) {
 	first, second := time.Now(), time.Now().Add(time.Hour)
 	if o.fail(first, first) > 0 || o.fail(second, second) > 0 {
 		t.Error("there was a warning")
+	}
+}
+
+func TestANodesReasonStaysUntilEachEndpointHasGivenNoConnection(t *testing.T) {
+	reason := newError(codes.Unavailable, ReasonNotLeader, "no majority")
+	dead := &Error{Code: codes.Unavailable, Reason: ReasonStoreUnreachable, unreached: true}
+	var a attempts
+	for i, step := range [][2]*Error{{dead, dead}, {reason, reason}, {dead, reason}, {dead, reason},
+		{dead, dead}, {dead, dead}} {
+		if a.note(step[0], 3); a.last != step[1] {
+			t.Errorf("attempt %d leaves %v", i, a.last)
+		}
 	}
 }

@@ -136,15 +136,16 @@ func (r *runReads) check(ctx context.Context, s *settings, p plan, step Commit) 
 			return response, nil
 		case int(response.FailedComparison) >= len(r.summary):
 			r.turn.noteAnswer(request, response)
-			return nil, r.lose()
+			return nil, r.lose(response)
 		}
 		r.summary, r.summarised = nil, 0
 	}
 }
 
-func (r *runReads) lose() error {
+func (r *runReads) lose(response *txnv1.CommitResponse) error {
+	r.turn.conflict = response.Conflict
 	r.lost = newError(codes.Aborted, ReasonConflict, "others have changed what this run has read; "+
-		"return from the transaction's function, which then runs again")
+		"return from the transaction's function, which then runs again").at(response.Conflict)
 	return r.lost
 }
 
@@ -163,7 +164,7 @@ func (r *runReads) findVersion(ctx context.Context, s *settings) error {
 		return err
 	} else if !response.Success {
 		r.eager = true
-		return r.lose()
+		return r.lose(&response)
 	}
 	r.version = Version(response.Version)
 	return nil

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"google.golang.org/grpc/codes"
+
+	rasputinv1 "rasputin.example/rasputin.git/client/go/gen/rasputin/v1"
 )
 
 const (
@@ -94,13 +96,16 @@ func (c *Client) transact(ctx context.Context, began time.Time, function func(tx
 		return 0, err
 	}
 	var granted []byte
+	var conflict *rasputinv1.ConflictKey
 	for waits, eager := 0, false; ; waits++ {
 		tx := c.newTx(s, turn{granted: granted, deadline: queued.deadline})
 		tx.reads.eager = eager
 		version, outdated, err := tx.finish(ctx, function(tx))
 		if eager = tx.reads.eager; !outdated {
-			return version, err
-		} else if tx.turn.tooSlow != "" && time.Since(began) >= s.plan.timeout {
+			return version, afterLoss(err, conflict)
+		}
+		conflict = tx.turn.conflict
+		if tx.turn.tooSlow != "" && time.Since(began) >= s.plan.timeout {
 			return 0, tx.turn.lastConflict(waits + 1)
 		}
 		if granted = nil; len(tx.turn.queue) > 0 {
@@ -121,7 +126,7 @@ func (c *Client) transact(ctx context.Context, began time.Time, function func(tx
 		}
 		c.sleep(ctx, wait)
 		if err := c.ended(ctx); err != nil {
-			return 0, err
+			return 0, afterLoss(err, conflict)
 		}
 	}
 }

@@ -5,6 +5,8 @@ package rasputin
 import (
 	"context"
 	"errors"
+	"fmt"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -141,5 +143,29 @@ func TestAnIdempotencyKeyOrAKeptExpiryIsNeverDropped(t *testing.T) {
 		errorOf(c.Transact(background, func(*Tx) error { return nil }, named, WithReadOnly())),
 	} {
 		checkIs(t, err, ErrInvalidArgument)
+	}
+}
+
+func TestATransactionNamesItsKeyInEachErrorAfterALoss(t *testing.T) {
+	c := connect(t, fakeNode{commitMethod: always[txnv1.CommitRequest](&txnv1.CommitResponse{
+		Conflict: &rasputinv1.ConflictKey{Collection: "shop", Key: []byte("secret")}})})
+	ended, cancel := context.WithDeadline(background, time.Now())
+	defer cancel()
+	var ofRead error
+	_, ofTransaction := c.Transact(background, func(tx *Tx) error {
+		if ofRead != nil {
+			return errorOf(tx.Get(ended, "k"))
+		}
+		_, ofRead = tx.GetMany(background, []string{"k"})
+		return ofRead
+	})
+	checkIs(t, ofRead, ErrConflict)
+	checkIs(t, ofTransaction, context.DeadlineExceeded)
+	for _, err := range []error{ofRead, ofTransaction} {
+		got := err.(*Error).Conflict
+		if got == nil || *got != (ConflictKey{Collection: "shop", Key: "secret"}) ||
+			strings.Contains(fmt.Sprintf("%v %+v %#v", err, err, err), "secret") {
+			t.Errorf("got %v with %v", err, got)
+		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/codes"
 
 	txnv1 "rasputin.example/rasputin.git/client/go/gen/rasputin/txn/v1"
+	rasputinv1 "rasputin.example/rasputin.git/client/go/gen/rasputin/v1"
 )
 
 // A node answers a wait for a turn within about two seconds.
@@ -19,12 +20,14 @@ const turnAttemptTimeMin = 3 * time.Second
 type turn struct {
 	queue, granted []byte
 	tooSlow        string
+	conflict       *rasputinv1.ConflictKey
 	deadline       time.Time // It holds once the transaction has queued.
 }
 
 // noteAnswer takes the call that has ended a run, and with it the turn if it carried one.
 func (t *turn) noteAnswer(request *txnv1.CommitRequest, response *txnv1.CommitResponse) {
-	if t.queue, t.tooSlow = response.Queue, response.TooSlow; len(request.Turn) > 0 {
+	t.queue, t.tooSlow, t.conflict = response.Queue, response.TooSlow, response.Conflict
+	if len(request.Turn) > 0 {
 		t.granted = nil
 	}
 }
@@ -36,7 +39,17 @@ func (t *turn) lastConflict(runs int) error {
 	if t.tooSlow != "" {
 		message += "; " + t.tooSlow
 	}
-	return newError(codes.Aborted, ReasonConflict, "%s", message).because(context.DeadlineExceeded)
+	return newError(codes.Aborted, ReasonConflict, "%s", message).at(t.conflict).
+		because(context.DeadlineExceeded)
+}
+
+// afterLoss adds the key of an earlier run's conflict to an error that only says that the time is
+// over. The deadline of a context usually passes within a run, and not between two.
+func afterLoss(err error, conflict *rasputinv1.ConflictKey) error {
+	if e, own := err.(*Error); own && e.Code == codes.DeadlineExceeded && e.Conflict == nil {
+		return e.at(conflict)
+	}
+	return err
 }
 
 // awaitTurn returns no turn after any failure, and when the time of the runs is over.

@@ -54,8 +54,8 @@ func (codec) Unmarshal(bytes []byte, response any) error {
 	return proto.Unmarshal(bytes, response.(proto.Message))
 }
 
-// outgoing adds the token and the cluster. It drops the metadata that the caller has meant for
-// other servers.
+// outgoing adds the token, the tag and the cluster. It drops the metadata that the caller has meant
+// for other servers.
 func (l link) outgoing(ctx context.Context) context.Context {
 	if _, has := metadata.FromOutgoingContext(ctx); has || l.credentials.headers != nil {
 		ctx = metadata.NewOutgoingContext(ctx, l.credentials.headers)

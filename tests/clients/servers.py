@@ -1,4 +1,5 @@
-"""The real servers behind the scenarios: one node in plaintext, and one with TLS and users."""
+"""The real servers behind the scenarios: a node in plaintext, one with TLS and users, and the
+survivor of a cluster of three."""
 
 import contextlib
 import pathlib
@@ -38,12 +39,17 @@ class Cluster(clusters.Rasputin):
 
 
 class Servers(NamedTuple):
-    """`certs` has folders for root, public and web, who may use the keys below web/."""
+    """`certs` has folders for root, public and web, who may use the keys below web/.
+
+    `without_majority` has the endpoints of a cluster whose stores `missing` are dead.
+    """
 
     plain: str
     secure: str
     certs: pathlib.Path
     foreign_certs: pathlib.Path
+    without_majority: list[str]
+    missing: list[int]
 
     def as_root(self, *words):
         """Runs the command line against the node with TLS."""
@@ -68,7 +74,12 @@ def start():
         plain.cli("collection", "create", "log", "--type=log", "--partitions", PARTITIONS)
         plain.cli("collection", "create", "object", "--type=object")
         plain.cli("collection", "create", "timeseries", "--type=timeseries")
-        servers = Servers(plain.endpoints[0], secure.endpoints[0], certs, foreign)
+        broken = stack.enter_context(Cluster(folder, nodes=3, flags=["--autopilot=false"]))
+        missing = broken.store_ids()[1:]
+        for node in (1, 2):
+            broken.kill(node)
+        servers = Servers(plain.endpoints[0], secure.endpoints[0], certs, foreign,
+                          broken.endpoints, missing)
         servers.as_root("role", "create", "web", "--allow", "read,write:default/web/")
         servers.as_root("user", "create", "web", "--role", "web", "--wait")
         yield servers

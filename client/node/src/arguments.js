@@ -70,6 +70,12 @@ function text(given, what) {
   throw invalid(`${what} must be a string`);
 }
 
+/** @param {string | undefined} given */
+function tag(given) {
+  if (given === undefined || /^[A-Za-z0-9._-]{1,64}$/.test(given)) return given;
+  throw invalid('tag must have 1 to 64 ASCII letters, digits, dots, hyphens and underscores');
+}
+
 /**
  * Returns a required list as an array.
  * @template T
@@ -238,6 +244,7 @@ module.exports = {
   position,
   positiveDuration,
   required,
+  tag,
   text,
   texts,
   time,

@@ -119,6 +119,7 @@ class Caller {
     const files = new CredentialFiles(
       check.text(options.certsDir, 'certsDir'),
       check.text(options.tokenFile, 'tokenFile'),
+      check.tag(options.tag),
     );
     const interceptors = check.list(options.interceptors ?? [], 'interceptors');
     const addresses = typed.map(parseAddress);

@@ -17,6 +17,7 @@ const { invalid } = require('./errors');
  * @typedef {object} Credentials
  * @property {TlsFiles | undefined} tls
  * @property {string | undefined} token
+ * @property {string | undefined} tag It names the program, and travels with the token [L-47].
  * @property {string} user Two credentials with the same text here belong to the same user.
  */
 
@@ -118,7 +119,7 @@ function checkNode(host, peer) {
 
 class CredentialFiles {
   /** @type {Credentials} */
-  #current = { tls: undefined, token: undefined, user: '' };
+  #current;
   #readAt = performance.now();
   #certsDir;
   #tokenFile;
@@ -126,8 +127,10 @@ class CredentialFiles {
   /**
    * @param {string | undefined} certsDir
    * @param {string | undefined} tokenFile
+   * @param {string | undefined} tag
    */
-  constructor(certsDir, tokenFile) {
+  constructor(certsDir, tokenFile, tag) {
+    this.#current = { tls: undefined, token: undefined, tag, user: '' };
     // An empty variable of the environment must not switch TLS off, or change the user.
     if (certsDir === '' || tokenFile === '') {
       throw invalid('certsDir and tokenFile must not be empty; leave them out instead');
@@ -164,7 +167,7 @@ class CredentialFiles {
     if (tls === this.#current.tls && token === this.#current.token) return;
     useFile(join(this.#certsDir, tls.cert ? 'tls.crt' : 'ca.crt'), () => secureContextOf(tls));
     const user = token ?? urisOf(new X509Certificate(String(tls.cert))).join();
-    this.#current = { tls, token, user };
+    this.#current = { ...this.#current, tls, token, user };
   }
 }
 

@@ -2,6 +2,7 @@
 'use strict';
 
 /** @import * as api from '../types' */
+/** @import { Message } from './wire' */
 
 /** @implements {api.RasputinError} */
 class RasputinError extends Error {
@@ -23,6 +24,9 @@ class RasputinError extends Error {
     this.oldestVersion = details.oldestVersion;
     this.oldestOffset = details.oldestOffset;
     this.endOffset = details.endOffset;
+    this.conflict = details.conflict;
+    // Node and loggers print the enumerable properties of an error, and keys belong in no log.
+    Object.defineProperty(this, 'conflict', { enumerable: false });
   }
 }
 
@@ -74,6 +78,8 @@ function refusal(message, details) {
 // It begins the error of a node that does not know a call or a field [L-36].
 const UPGRADE_ADVICE = 'upgrade the cluster, because this client needs at least version 0.6.0';
 
+const CONFLICT_HINT = "; the error's property conflict has the key";
+
 // From such a clause on, a message denies a write or advises a repeat [L-6].
 const DENIAL = /[:;]?[^:;]*\b(executed|again|retry|repeat|nothing)\b.*/s;
 
@@ -82,7 +88,8 @@ const DENIAL = /[:;]?[^:;]*\b(executed|again|retry|repeat|nothing)\b.*/s;
  * @param {RasputinError} last is the error of its last attempt.
  */
 function unknownOutcome(last) {
-  const text = `${last.reason ?? last.code}: ${last.message}`.replace(DENIAL, '');
+  const message = last.message.replace(CONFLICT_HINT, '');
+  const text = `${last.reason ?? last.code}: ${message}`.replace(DENIAL, '');
   // Node prints an error together with its cause.
   const cause = DENIAL.test(last.message) ? refusal(text, { ...last, cause: undefined }) : last;
   return new OutcomeUnknownError(
@@ -103,7 +110,8 @@ function unknownOutcome(last) {
  */
 function withAddition(error, addition) {
   const Kind = /** @type {typeof RasputinError} */ (error.constructor);
-  return new Kind(error.message + addition, { ...error, cause: error.cause });
+  const { cause, conflict } = error;
+  return new Kind(error.message + addition, { ...error, cause, conflict });
 }
 
 /**
@@ -119,9 +127,24 @@ function unmet(message) {
   return refusal(message, { code: 'FAILED_PRECONDITION', reason: 'FAILED_PRECONDITION' });
 }
 
-/** @param {string} message */
-function conflict(message) {
-  return refusal(message, { code: 'ABORTED', reason: 'CONFLICT' });
+/**
+ * Returns the key that an error's detail or a commit's answer names [L-46].
+ * @param {Message} source
+ * @returns {api.ConflictKey | undefined}
+ */
+function conflictKeyIn({ conflict: named }) {
+  if (!named) return undefined;
+  const end = named.isInterval ? Buffer.from(named.end) : undefined;
+  return { collection: named.collection, key: Buffer.from(named.key), end };
+}
+
+/**
+ * @param {string} message
+ * @param {api.ConflictKey | undefined} key
+ */
+function conflict(message, key) {
+  const text = key ? message + CONFLICT_HINT : message;
+  return refusal(text, { code: 'ABORTED', reason: 'CONFLICT', conflict: key });
 }
 
 /** @param {string} what */
@@ -151,6 +174,7 @@ module.exports = {
   UnavailableError,
   closed,
   conflict,
+  conflictKeyIn,
   ignore,
   invalid,
   refusal,

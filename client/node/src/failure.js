@@ -2,7 +2,7 @@
 'use strict';
 
 const { status } = require('@grpc/grpc-js');
-const { UPGRADE_ADVICE, refusal, unknownOutcome } = require('./errors');
+const { UPGRADE_ADVICE, conflict, conflictKeyIn, refusal, unknownOutcome } = require('./errors');
 const { decode, namesOf, toBigInt, toNumber, toOptional } = require('./wire');
 
 /** @import * as api from '../types' */
@@ -129,6 +129,7 @@ class Failure {
       oldestVersion: toOptional(detail.oldestVersion),
       oldestOffset: hasOffsets ? toBigInt(detail.oldestOffset) : undefined,
       endOffset: hasOffsets ? toBigInt(detail.endOffset) : undefined,
+      conflict: reason === 'CONFLICT' ? conflictKeyIn(detail) : undefined,
     };
     const failure = new Failure(message || name, details, true);
     const advice = detail.retryAfter;
@@ -188,7 +189,9 @@ class Failure {
   toError(unknown) {
     const { message, details } = this;
     const tooOld = details.code === 'UNIMPLEMENTED' || message.endsWith('is the client newer?');
-    const error = refusal(tooOld ? `${UPGRADE_ADVICE}: ${message}` : message, details);
+    const error = details.conflict
+      ? conflict(message, details.conflict)
+      : refusal(tooOld ? `${UPGRADE_ADVICE}: ${message}` : message, details);
     return unknown && error.reason !== 'INVALID_ARGUMENT' ? unknownOutcome(error) : error;
   }
 }

@@ -37,9 +37,10 @@ const alreadyEncoded = (bytes) => bytes;
  * @param {Credentials} credentials
  * @param {bigint | string} cluster
  */
-function headersOf({ token }, cluster) {
+function headersOf({ token, tag }, cluster) {
   const headers = new grpc.Metadata();
   if (token !== undefined) headers.set('authorization', `Bearer ${token}`);
+  if (tag !== undefined) headers.set('rasputin-tag', tag);
   if (cluster) headers.set('rasputin-cluster', String(cluster));
   return headers;
 }

@@ -59,6 +59,12 @@ class Repeats {
   #tried;
   /** @type {Failure | undefined} */
   #refusal;
+  /**
+   * A node has said why it cannot serve. It stays until no endpoint gives a connection [L-2].
+   * @type {Failure | undefined}
+   */
+  #explanation;
+  #unanswered = 0;
   /** @type {string | undefined} */
   #user;
   #waits = 0;
@@ -106,9 +112,16 @@ class Repeats {
    */
   after(failure, endpoint, endpoints, renewed) {
     const { repeat, unknown } = failure.verdict;
+    const { code, reason } = failure.details;
     this.last = failure;
+    if (!failure.unsent) {
+      this.#explanation = code === 'UNAVAILABLE' && reason ? failure : undefined;
+      this.#unanswered = 0;
+    } else if (++this.#unanswered >= endpoints.length) {
+      this.#explanation = undefined;
+    }
     this.unknown ||= this.#write && unknown;
-    if (failure.details.reason === 'CONFLICT' || this.blamesBurst(failure)) {
+    if (reason === 'CONFLICT' || this.blamesBurst(failure)) {
       this.deadline = Math.max(this.deadline, this.queuedDeadline);
     }
     if (repeat === 'no') return undefined;
@@ -143,12 +156,14 @@ class Repeats {
       return false;
     }
     this.last = this.#refusal;
+    this.#explanation = undefined;
     return true;
   }
 
   /** Returns the error of a call that gets no further attempt. */
   error() {
     const failure =
+      (this.last?.unsent ? this.#explanation : undefined) ??
       this.last ??
       this.failureAhead ??
       new Failure(UNSENT, {

@@ -7,6 +7,7 @@ const {
   NotFoundError,
   PermissionDeniedError,
   conflict,
+  conflictKeyIn,
   ignore,
 } = require('./errors');
 const { foundValue, kv } = require('./operations');
@@ -180,6 +181,7 @@ class RunReads {
     this.lost = conflict(
       'others have changed what this run has read; let this error leave the function of the ' +
         'transaction, which then runs again',
+      conflictKeyIn(response),
     );
   }
 }

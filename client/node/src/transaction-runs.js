@@ -80,6 +80,8 @@ class Runs {
       const plan = { ...reading, queuedDeadline: this.#queuedDeadline };
       const reads = new RunReads(this.#caller, plan, turn);
       const footprint = new Footprint(reads, undefined);
+      /** @type {api.ConflictKey | undefined} */
+      let refusedAt;
       try {
         const result = await this.#play(footprint, reading).catch((error) =>
           this.#fail(reads, error),
@@ -91,10 +93,11 @@ class Runs {
           spend(footprint.sources);
           throw error;
         }
+        if (error instanceof ConflictError) refusedAt = error.conflict;
       }
       spend(footprint.sources);
       this.#plan.scope.check();
-      turn = await turns.next(reads.defeat);
+      turn = await turns.next(reads.defeat, refusedAt);
     }
   }
 

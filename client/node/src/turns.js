@@ -2,11 +2,12 @@
 'use strict';
 
 const { inScope } = require('./caller');
-const { PermissionDeniedError, conflict } = require('./errors');
+const { PermissionDeniedError, conflict, conflictKeyIn } = require('./errors');
 const { nextWait } = require('./repeats');
 const { startTimer } = require('./scope');
 const { txn } = require('./snapshots');
 
+/** @import * as api from '../types' */
 /** @import { Attempt, Caller, Plan } from './caller' */
 /** @import { Message } from './wire' */
 
@@ -19,6 +20,8 @@ class Turns {
   #beganAt = performance.now();
   #waits = 0;
   #tooSlow = '';
+  /** @type {api.ConflictKey | undefined} */
+  #key;
   #caller;
   #plan;
   #allowedMs;
@@ -42,17 +45,19 @@ class Turns {
 
   #lastConflict() {
     const message = 'others have changed what the transaction read, until its time was over';
-    return conflict(this.#tooSlow ? `${message}; ${this.#tooSlow}` : message);
+    return conflict(this.#tooSlow ? `${message}; ${this.#tooSlow}` : message, this.#key);
   }
 
   /**
    * Waits until the next run may begin, and returns its turn if it has one.
    * @param {Message | undefined} defeat is the answer to the commit or the read that has failed.
+   * @param {api.ConflictKey | undefined} refusedAt is the key of a refusal that has ended the run.
    * @returns {Promise<Buffer | undefined>}
    */
-  async next(defeat) {
+  async next(defeat, refusedAt) {
     this.#caller.journal.log('debug', 'a transaction has met a conflict');
     this.#tooSlow = defeat?.tooSlow ?? '';
+    this.#key = defeat ? conflictKeyIn(defeat) : refusedAt;
     if (this.#tooSlow && performance.now() - this.#beganAt >= this.#plan.timeoutMs) {
       throw this.#lastConflict();
     }

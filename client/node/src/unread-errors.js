@@ -1,7 +1,7 @@
 // The failures of a pipeline that nobody had asked for when they happened [L-39].
 'use strict';
 
-const { RasputinError } = require('./errors');
+const { RasputinError, withAddition } = require('./errors');
 
 /** @typedef {{outcome: {observed: boolean}, error: unknown}} Failed */
 
@@ -48,9 +48,7 @@ class UnreadErrors {
     this.#dropped = 0;
     if (count === 0) return;
     if (count === 1 || !(error instanceof RasputinError)) throw error;
-    const kind = /** @type {typeof RasputinError} */ (error.constructor);
-    const message = `${error.message}; ${count - 1} further operations of the pipeline have failed`;
-    throw new kind(message, { ...error, cause: error.cause });
+    throw withAddition(error, `; ${count - 1} further operations of the pipeline have failed`);
   }
 }
 

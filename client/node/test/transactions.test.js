@@ -3,6 +3,7 @@
 
 const assert = require('node:assert/strict');
 const { test } = require('node:test');
+const { inspect } = require('node:util');
 const { InvalidArgumentError } = require('..');
 const { Failure } = require('../src/failure');
 const { Repeats } = require('../src/repeats');
@@ -108,4 +109,15 @@ test('an idempotency key or a kept expiry is never dropped', async (t) => {
   ]) {
     await assert.rejects(async () => call(), InvalidArgumentError);
   }
+});
+
+test('a read of a lost run names the key, and printing its error does not', async (t) => {
+  const conflict = { collection: 'shop', key: Buffer.from('secret'), end: undefined };
+  const client = await connect(t, { 'txn/Commit': answer(() => ({ conflict })) }, PATIENT);
+  let error;
+  await client.transaction(async (tx) => {
+    error ??= await tx.getMany(['k']).catch((thrown) => thrown);
+  });
+  assert.deepEqual(error.conflict, conflict);
+  assert.doesNotMatch(inspect(error) + JSON.stringify(error), /shop|secret|Buffer/);
 });

@@ -83,6 +83,11 @@ export interface ClientOptions {
   certsDir?: string | undefined;
   /** This file holds a token. It needs `certsDir`. */
   tokenFile?: string | undefined;
+  /**
+   * This names the program in `rasputin top` and among slow calls. It has 1 to 64 letters, digits,
+   * dots, hyphens and underscores.
+   */
+  tag?: string | undefined;
   /** The default writes to standard error, with debug lines only under `NODE_DEBUG=rasputin`. */
   logger?: Logger | undefined;
   /** These see each attempt. They may add metadata, but must leave the messages as they are. */

@@ -43,6 +43,18 @@ export type ErrorReason =
   | 'OBJECT_GONE'
   | 'QUOTA_EXCEEDED';
 
+/** The key or interval on which a call has met another transaction. */
+export interface ConflictKey {
+  collection: string;
+  /** This is the key, or the first key of the interval. It is cut after 1 KiB. */
+  key: Buffer;
+  /**
+   * This is missing for a single key. Otherwise the interval ends before this key, which is cut in
+   * the same way, and is empty at the end of the collection.
+   */
+  end: Buffer | undefined;
+}
+
 /** An error is made from these parts, which its properties of the same names explain. */
 export interface ErrorDetails {
   code: ErrorCode;
@@ -50,6 +62,7 @@ export interface ErrorDetails {
   oldestVersion?: bigint | undefined;
   oldestOffset?: bigint | undefined;
   endOffset?: bigint | undefined;
+  conflict?: ConflictKey | undefined;
   cause?: unknown;
 }
 
@@ -68,6 +81,11 @@ export class RasputinError extends Error {
   readonly oldestOffset: bigint | undefined;
   /** With `OFFSET_OUT_OF_RANGE`, the partition's next record gets this offset. */
   readonly endOffset: bigint | undefined;
+  /**
+   * With `CONFLICT`, this key was in the way, if a node has named one. The property is not
+   * enumerable, so printing the error shows no key.
+   */
+  readonly conflict?: ConflictKey | undefined;
 }
 
 /** A write may or may not have taken effect. Read before you write again. */
@@ -80,7 +98,7 @@ export class NotFoundError extends RasputinError {}
 export class AlreadyExistsError extends RasputinError {}
 /** A required condition does not hold, or the state of the cluster does not allow the call. */
 export class FailedPreconditionError extends RasputinError {}
-/** Other transactions were in the way until the timeout. */
+/** Other transactions were in the way until the timeout. `conflict` says where. */
 export class ConflictError extends RasputinError {}
 /** The history does not reach back to the version. Begin with a new snapshot. */
 export class HistoryGoneError extends RasputinError {}

@@ -63,6 +63,19 @@ def test_an_error_can_travel_between_processes():
     assert (type(copy), str(copy), copy.oldest_version) == (rasputin.HistoryGoneError, "gone", 9)
 
 
+def test_the_key_of_a_conflict_travels_too_but_is_not_printed():
+    named = {"collection": "shop", "key": b"secret"}
+    detail = _protocol.ErrorDetail(reason=rasputin.Reason.CONFLICT.value, conflict=named)
+    copy = pickle.loads(pickle.dumps(Failure(10, "held", detail).error()))
+    assert copy.conflict == rasputin.ConflictKey("shop", b"secret")
+    assert "secret" not in f"{copy} {copy!r}"
+
+
+def test_a_tag_is_text():
+    with pytest.raises(TypeError, match="tag"):
+        rasputin.Client("127.0.0.1", tag=b"orders")
+
+
 def test_the_library_knows_all_reasons():
     values = _protocol.ErrorDetail.DESCRIPTOR.fields_by_name["reason"].enum_type.values
     known = {f"ERROR_REASON_{reason.name}": reason.value for reason in rasputin.Reason}

@@ -40,6 +40,14 @@ module Rasputin
       assert_match(/IOError/, @client.pipeline { _1.get("k").error }.message)
     end
 
+    def test_the_key_of_a_conflict_is_a_value_that_the_error_does_not_show
+      named = { collection: "shop", key: "secret" }
+      detail = { reason: :ERROR_REASON_CONFLICT, conflict: named }
+      error = Internal::Failure.of_operation({ code: 10, message: "held", detail: }).to_error
+      assert_equal ConflictKey.new(**named, stop: nil), Marshal.load(Marshal.dump(error)).conflict
+      refute_match(/secret/, error.inspect + error.full_message)
+    end
+
     private
 
     def intercept(&block)

@@ -142,6 +142,7 @@ def result(value):
 def error(raised):
     names = ("message", "outcome_unknown", "oldest_version", "oldest_offset", "end_offset")
     fields = {name: getattr(raised, name) for name in names}
+    fields["conflict"] = result(raised.conflict)
     return {"code": raised.code.name, "reason": raised.reason and raised.reason.name, **fields}
 
 

@@ -40,8 +40,8 @@ class Driver
 
   def connect(command)
     close_former_client
-    options = command.options(:certs_dir, :token_file, attempt_timeout: :attempt_timeout_ms,
-                                                       silence_timeout: :silence_timeout_ms)
+    options = command.options(:certs_dir, :token_file, :tag, attempt_timeout: :attempt_timeout_ms,
+                                                             silence_timeout: :silence_timeout_ms)
     options[:routing] = command[:routing] || false unless command[:usual_routing]
     @logged = []
     options.update(logger: Collector.new(@logged), interceptors: [Marker.new]) if command[:observed]

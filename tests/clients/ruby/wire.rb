@@ -28,6 +28,7 @@ module Wire
 
     names = %i[code reason message oldest_version oldest_offset end_offset]
     error = names.to_h { |name| [name, result.public_send(name)] }
+    error[:conflict] = result.conflict&.to_h&.transform_keys(stop: :end)
     { error: of({ **error, outcome_unknown: result.outcome_unknown? }) }
   end
 end

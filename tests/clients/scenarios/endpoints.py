@@ -1,11 +1,12 @@
 """Choosing and leaving nodes [L-1] [L-35], and deadlines and cancellation [L-2]."""
 
 import contextlib
+import re
 import socket
 import time
 
 from tests.clients.driver import error_of, result_of
-from tests.clients.faults import at, executed, hang, preceded, refuse
+from tests.clients.faults import MESSAGE, at, executed, hang, preceded, refuse
 from tests.clients.proxy import Call
 from tests.clients.scene import same, scenario, until
 
@@ -68,6 +69,38 @@ def no_node_means_not_executed(s):
     error = s.refused("STORE_UNREACHABLE", "set", key=s.key, value=b"v", timeout_ms=1500)
     same(error.code, "UNAVAILABLE")
     assert all(node.address in error.message for node in s.nodes), error.message
+
+
+@scenario
+def dead_endpoints_do_not_hide_why_a_node_cannot_serve(s):
+    for node in s.nodes[1:]:
+        node.relay.close()
+    s.node_in_use()
+    s.always("Kv/Get", refuse("NOT_LEADER", range=dict(range_id=2)))
+    # Two of three calls make their last attempt at a dead endpoint.
+    for _ in range(4):
+        before = len(s.calls("Kv/Get"))
+        error = error_of(s.driver.ask("get", key=s.key, timeout_ms=500))
+        # On a busy machine an attempt may run out of time.
+        late = error.code == "DEADLINE_EXCEEDED" or len(s.calls("Kv/Get")) < before + 2
+        assert late or MESSAGE in error.message, error
+
+
+@scenario
+def a_cluster_without_a_majority_says_so_and_names_the_missing_stores(s):
+    write = dict(op="set", key=s.key, value=b"v")
+
+    def says_so():
+        answers = s.call("parallel", commands=[
+            dict(op="get", key=s.key), write, dict(op="transaction", steps=[write])])
+        messages[:] = [error_of(answer).message for answer in answers]
+        return all(re.search(wanted, message) for message in messages)
+
+    first, second = sorted(s.servers.missing)
+    wanted, messages = rf"no majority .* stores {first} .*and {second} .*are missing", []
+    s.connect(endpoints=s.servers.without_majority, timeout_ms=2000)
+    # On a busy machine an attempt may run out of time.
+    until(says_so, messages)
 
 
 @scenario

@@ -3,6 +3,7 @@
 import datetime
 import math
 import operator
+import re
 import types
 from collections.abc import Iterable, Mapping
 from typing import Annotated, Protocol, TypeVar
@@ -237,3 +238,14 @@ def finished(result: T, transaction: object) -> T:
                 "nothing was written; do not yield in it, and use rasputin.aio to await in it"
             )
     return result
+
+
+def tag(given: str | None) -> str | None:
+    """Checks the tag of a client [L-47]."""
+    if not isinstance(given, str | None):
+        raise TypeError(f"tag must be str or None, not {type(given).__name__}")
+    if given is not None and not re.fullmatch(r"[A-Za-z0-9._-]{1,64}", given):
+        raise InvalidArgumentError(
+            "tag must have 1 to 64 ASCII letters, digits, dots, hyphens and underscores"
+        )
+    return given

@@ -53,6 +53,9 @@ class Attempts:
     watched = False
     # The call ends after its first attempt [L-45].
     single = False
+    # A node has said why it cannot serve, and so many attempts have got no connection since [L-2].
+    _explanation: Failure | None = None
+    _unanswered = 0
     _waits = 0
     _overloads = 0
     _refusals = 0
@@ -70,6 +73,11 @@ class Attempts:
         # The traceback leads back here, and that cycle would keep the user's cursor alive.
         self.last = failure.with_traceback(None)
         self.failing_since = min(self.failing_since, time.monotonic())
+        if isinstance(failure, NoConnection):
+            self._unanswered += 1
+        else:
+            explains = failure.code is Code.UNAVAILABLE and failure.reason is not None
+            self._explanation, self._unanswered = failure if explains else None, 0
         if failure.reason is Reason.CONFLICT:
             self.note_queue()
         if self.write and failure.verdict.unknown:
@@ -121,7 +129,9 @@ class Attempts:
     def error(self) -> RasputinError:
         """Returns the error with which the call ends."""
         failure = self.last or self.failure_ahead
-        if failure is None:
+        if self._explanation is not None and self._unanswered < len(self._rotation.addresses):
+            failure = self._explanation
+        elif failure is None:
             failure = Failure(
                 Code.DEADLINE_EXCEEDED,
                 "the time ran out before the call was sent; make fewer calls at once, or give "

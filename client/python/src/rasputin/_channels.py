@@ -25,9 +25,12 @@ _CONNECT_SOLE_MS = 5000
 
 def metadata(credentials: Credentials, cluster: int | str) -> tuple[tuple[str, str], ...] | None:
     """Returns the headers of each call. A node of another cluster refuses it [L-18]."""
-    if not cluster:
-        return credentials.metadata
-    return (*(credentials.metadata or ()), ("rasputin-cluster", str(cluster)))
+    headers = credentials.metadata or ()
+    if credentials.tag:
+        headers += (("rasputin-tag", credentials.tag),)
+    if cluster:
+        headers += (("rasputin-cluster", str(cluster)),)
+    return headers or None
 
 
 def open_channel(

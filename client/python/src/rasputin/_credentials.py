@@ -20,7 +20,7 @@ _READ_EVERY_SECONDS = 1.0
 
 @dataclasses.dataclass(frozen=True, repr=False)
 class Credentials:
-    """The content of the files at one time. All of it is empty without TLS."""
+    """The content of the files at one time, which is empty without TLS, and the client's tag."""
 
     authority: bytes = b""
     certificate: bytes = b""
@@ -28,6 +28,7 @@ class Credentials:
     metadata: tuple[tuple[str, str], ...] | None = None
     # This is the token or the certificate, whichever says who the user is.
     identity: bytes = b""
+    tag: str | None = None
 
 
 def _read(path: pathlib.Path) -> bytes:
@@ -64,14 +65,15 @@ def _check(credentials: Credentials, folder: pathlib.Path) -> None:
 class CredentialFiles:
     """The newest credentials that can be used."""
 
-    def __init__(self, certs_dir: Path | None, token_file: Path | None) -> None:
+    def __init__(self, certs_dir: Path | None, token_file: Path | None, tag: str | None) -> None:
         if certs_dir == "":
             raise InvalidArgumentError("certs_dir is empty; name a folder, or pass None for no TLS")
         if token_file is not None and certs_dir is None:
             raise InvalidArgumentError("token_file needs certs_dir, as a token is only sent by TLS")
         self._folder = None if certs_dir is None else pathlib.Path(certs_dir).absolute()
         self._token_file = None if token_file is None else pathlib.Path(token_file).absolute()
-        self._present = Credentials()
+        self._tag = tag
+        self._present = Credentials(tag=tag)
         self._read_at = time.monotonic()
         if self._folder is not None:
             self._load(self._folder)
@@ -101,6 +103,6 @@ class CredentialFiles:
         if self._token_file is not None:
             token = _read_token(self._token_file)
             metadata = (("authorization", f"Bearer {token.decode()}"),)
-            return Credentials(authority, metadata=metadata, identity=token)
-        certificate = _read(folder / "tls.crt")
-        return Credentials(authority, certificate, _read(folder / "tls.key"), identity=certificate)
+            return Credentials(authority, metadata=metadata, identity=token, tag=self._tag)
+        certificate, key = _read(folder / "tls.crt"), _read(folder / "tls.key")
+        return Credentials(authority, certificate, key, identity=certificate, tag=self._tag)

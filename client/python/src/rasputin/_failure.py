@@ -73,7 +73,6 @@ _ERRORS_BY_CODE = {
 _ERRORS_BY_REASON: dict[Reason | None, type[RasputinError]] = {
     kind.reason: kind
     for kind in (
-        errors.ConflictError,
         errors.HistoryGoneError,
         errors.ObjectGoneError,
         errors.OffsetOutOfRangeError,
@@ -131,6 +130,8 @@ class Failure(Exception):
             if self.reason is Reason.SESSION_EXPIRED:
                 error.reason = self.reason
             return error
+        if self.reason is Reason.CONFLICT:
+            return conflict_error(self.message, self.detail)
         too_old = self.code is Code.UNIMPLEMENTED or self.message.endswith("is the client newer?")
         error = self._kind()(f"{UPGRADE_ADVICE}: {self.message}" if too_old else self.message)
         error.code, error.reason = self.code, self.reason
@@ -184,6 +185,18 @@ class Closed(Failure):
 
     def _kind(self) -> type[RasputinError]:
         return errors.ClosedError
+
+
+def conflict_error(message: str, source: _protocol.Message) -> errors.ConflictError:
+    """Returns an error with the key that an error's detail or a commit's answer names [L-46]."""
+    if not source.HasField("conflict"):
+        return errors.ConflictError(message)
+    named = source.conflict
+    error = errors.ConflictError(f"{message}; the error's attribute `conflict` has the key")
+    error.conflict = errors.ConflictKey(
+        named.collection, named.key, named.end if named.is_interval else None
+    )
+    return error
 
 
 def is_outage(error: RasputinError) -> bool:

@@ -3,6 +3,7 @@
 A missing key and a failed comparison are results, not errors.
 """
 
+import dataclasses
 import enum
 from typing import Any
 
@@ -54,6 +55,22 @@ class Reason(enum.IntEnum):
     QUOTA_EXCEEDED = 21
 
 
+@dataclasses.dataclass(frozen=True)
+class ConflictKey:
+    """The key or interval on which a call has met another transaction.
+
+    Attributes:
+        collection: The name of its collection.
+        key: The key, or the first key of the interval. It is cut after 1 KiB.
+        end: None for a single key. Otherwise the interval ends before this key, which is cut in
+            the same way, and is empty at the end of the collection.
+    """
+
+    collection: str
+    key: bytes
+    end: bytes | None = None
+
+
 class RasputinError(Exception):
     """A call has failed. Unless this is an `OutcomeUnknownError`, the call has changed nothing.
 
@@ -67,6 +84,7 @@ class RasputinError(Exception):
         oldest_version: With `HistoryGoneError`, the lowest version that can still be read.
         oldest_offset: With `OffsetOutOfRangeError`, the offset at which the partition begins.
         end_offset: With `OffsetOutOfRangeError`, the offset that the next record gets.
+        conflict: With `ConflictError`, the key that was in the way, if a node has named one.
     """
 
     code: Code = Code.UNKNOWN
@@ -75,6 +93,7 @@ class RasputinError(Exception):
     oldest_version: int | None = None
     oldest_offset: int | None = None
     end_offset: int | None = None
+    conflict: ConflictKey | None = None
 
     def __init__(self, message: str) -> None:
         super().__init__(message)
@@ -140,7 +159,7 @@ class PermissionDeniedError(RasputinError):
 
 
 class ConflictError(RasputinError):
-    """Other transactions were in the way until the timeout."""
+    """Other transactions were in the way until the timeout. `conflict` says where."""
 
     code, reason = Code.ABORTED, Reason.CONFLICT
 

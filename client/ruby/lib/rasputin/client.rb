@@ -43,15 +43,17 @@ module Rasputin
     # @param certs_dir [String, Pathname, nil] a folder with +ca.crt+, and with +tls.crt+ and
     #   +tls.key+ unless a token is used; it switches TLS on
     # @param token_file [String, Pathname, nil] a file with a token; it needs +certs_dir+
+    # @param tag [String, Symbol, nil] names the program in <tt>rasputin top</tt> and among slow
+    #   calls; it has 1 to 64 letters, digits, dots, hyphens and underscores
     # @param logger [Logger, nil] takes repeats at the level debug, outages as warnings, and their
     #   ends as info; the default writes the last two to standard error
     # @param interceptors [Array<GRPC::ClientInterceptor>] they surround each attempt, or the
     #   beginning of a lasting stream; they may add metadata, but cannot change messages
     # @param routing [Boolean, nil] whether calls on single keys go straight to the node that leads
     #   the key; by default they do if an endpoint is a node's own address, and so not a proxy's
-    # @raise [InvalidArgumentError] if an endpoint or a file cannot be used
+    # @raise [InvalidArgumentError] if an endpoint, a file or the tag cannot be used
     def initialize(endpoints, timeout: nil, attempt_timeout: 3, silence_timeout: 10, certs_dir: nil,
-                   token_file: nil, logger: nil, interceptors: [], routing: nil)
+                   token_file: nil, tag: nil, logger: nil, interceptors: [], routing: nil)
       Internal::Arguments.flag(routing, "routing")
       addresses = Internal::Endpoints.parse_all(endpoints)
       Internal::Arguments.refuse("name at least one endpoint") if addresses.empty?
@@ -59,7 +61,7 @@ module Rasputin
         [name, Internal::Arguments.timeout(Internal::Arguments.required(given, name), name)]
       end
       times[:timeout] = timeout.nil? ? nil : Internal::Arguments.timeout(timeout)
-      credentials = Internal::Credentials.new(certs_dir, token_file)
+      credentials = Internal::Credentials.new(certs_dir, token_file, Internal::Arguments.tag(tag))
       @transport =
         Internal::Transport.new(addresses, credentials, logger:, interceptors:, routing:, **times)
     end

@@ -15,16 +15,19 @@ module Rasputin
     attr_reader :oldest_offset
     # @return [Integer, nil] where the partition ends, if an offset is out of range
     attr_reader :end_offset
+    # @return [ConflictKey, nil] the key that was in the way of a conflict, if a node has named one
+    attr_reader :conflict
 
     # Makes an error. Programs need this only in their own tests.
     def initialize(message = nil, code: :unknown, reason: nil, oldest_version: nil,
-                   oldest_offset: nil, end_offset: nil)
+                   oldest_offset: nil, end_offset: nil, conflict: nil)
       super(message)
       @code = code
       @reason = reason
       @oldest_version = oldest_version
       @oldest_offset = oldest_offset
       @end_offset = end_offset
+      @conflict = conflict
     end
 
     # Tells whether the call was a write that may have been executed, or may still be.
@@ -54,7 +57,8 @@ module Rasputin
   # The process was forked after it had used gRPC, and gRPC does not work in the child [L-4].
   class ForkError < FailedPreconditionError; end
 
-  # Other transactions were in the way until the timeout. Nothing was written.
+  # Other transactions were in the way until the timeout. Nothing was written. See
+  # {Error#conflict}.
   class ConflictError < Error; end
 
   # No node could serve the call within the timeout. Nothing was written.

@@ -255,4 +255,16 @@ module Rasputin
   class Leader < Value
     fields :name, :term
   end
+
+  # The key or interval on which a call has met another transaction.
+  # @!attribute [r] collection
+  #   @return [String] the name of its collection
+  # @!attribute [r] key
+  #   @return [String] the key, or the first key of the interval; it is cut after 1 KiB
+  # @!attribute [r] stop
+  #   @return [String, nil] nil for a single key; otherwise the interval ends before this key, which
+  #     is cut in the same way, and is empty at the end of the collection
+  class ConflictKey < Value
+    fields :collection, :key, :stop
+  end
 end

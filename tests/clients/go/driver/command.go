@@ -83,6 +83,7 @@ type command struct {
 
 	CertsDir       string   `json:"certs_dir"`
 	TokenFile      string   `json:"token_file"`
+	Tag            string   `json:"tag"`
 	UsualRouting   bool     `json:"usual_routing"`
 	CloseClient    bool     `json:"close_client"`
 	HandBack       bool     `json:"hand_back"`

@@ -81,7 +81,18 @@ func errorOf(err error) object {
 	return object{"code": code.Code(e.Code).String(), "reason": reason, "message": e.Message,
 		"outcome_unknown": errors.Is(err, rasputin.ErrOutcomeUnknown),
 		"oldest_version":  e.OldestVersion, "oldest_offset": e.OldestOffset,
-		"end_offset": e.EndOffset}
+		"end_offset": e.EndOffset, "conflict": conflictOf(e.Conflict)}
+}
+
+func conflictOf(conflict *rasputin.ConflictKey) any {
+	if conflict == nil {
+		return nil
+	}
+	fields := object{"collection": conflict.Collection, "key": []byte(conflict.Key), "end": nil}
+	if conflict.IsInterval {
+		fields["end"] = []byte(conflict.End)
+	}
+	return fields
 }
 
 var errUnknownCommand = errors.New("unknown command")
@@ -113,7 +124,7 @@ func (d *driver) session(ctx context.Context, c *command) (any, error) {
 			Timeout: c.TimeoutMs.duration(), AttemptTimeout: c.AttemptTimeoutMs.duration(),
 			SilenceTimeout: c.SilenceTimeoutMs.duration(), CertsDir: c.CertsDir,
 			TokenFile: c.TokenFile, DisableRouting: !c.Routing && !c.UsualRouting}
-		further := rasputin.ClientOptions{ForceRouting: c.Routing}
+		further := rasputin.ClientOptions{Tag: c.Tag, ForceRouting: c.Routing}
 		if d.observer = new(observer); c.Observed {
 			d.observer.attach(&further)
 		}

@@ -17,6 +17,7 @@ import rasputin.client.Change;
 import rasputin.client.ChangeBatch;
 import rasputin.client.CommitResult;
 import rasputin.client.CompareAndSetResult;
+import rasputin.client.ConflictKey;
 import rasputin.client.DeleteResult;
 import rasputin.client.Election;
 import rasputin.client.Entry;
@@ -87,7 +88,9 @@ final class Answers {
     } else if (value instanceof RasputinException e) {
       return fields("code", e.code(), "reason", e.reason(), "message", e.getMessage(),
           "outcome_unknown", e.outcomeUnknown(), "oldest_version", e.oldestVersion(),
-          "oldest_offset", e.oldestOffset(), "end_offset", e.endOffset());
+          "oldest_offset", e.oldestOffset(), "end_offset", e.endOffset(), "conflict", e.conflict());
+    } else if (value instanceof ConflictKey place) {
+      return fields("collection", place.collection(), "key", place.key(), "end", place.end());
     }
     return ofKeys(value);
   }

@@ -183,6 +183,7 @@ public final class Driver {
     options = c.with(options, "silence_timeout_ms", (o, f) -> o.silenceTimeout(c.duration(f)));
     options = c.with(options, "certs_dir", (o, f) -> o.certsDir(Path.of(c.text(f))));
     options = c.with(options, "token_file", (o, f) -> o.tokenFile(Path.of(c.text(f))));
+    options = c.with(options, "tag", (o, f) -> o.tag(c.text(f)));
     observer = new Observer();
     options = c.with(options, "observed", (o, f) -> o.logger(observer).intercept(observer));
     client = (c.flag("usual_routing") ? options : options.routing(c.flag("routing"))).build();

@@ -55,16 +55,11 @@ function toJson(value, field) {
 const parseCommand = (line) => fromJson(JSON.parse(line));
 const printAnswer = (answer) => JSON.stringify(toJson(answer));
 
-function errorOf({
-  code,
-  reason,
-  message,
-  outcomeUnknown,
-  oldestVersion,
-  oldestOffset,
-  endOffset,
-}) {
-  return { code, reason, message, outcomeUnknown, oldestVersion, oldestOffset, endOffset };
+function errorOf(error) {
+  const { code, reason, message, outcomeUnknown } = error;
+  const { oldestVersion, oldestOffset, endOffset, conflict } = error;
+  const details = { oldestVersion, oldestOffset, endOffset, conflict };
+  return { code, reason, message, outcomeUnknown, ...details };
 }
 
 module.exports = { errorOf, parseCommand, printAnswer };

@@ -13,8 +13,8 @@ const OBJECT_READ = `${CALL} at readIndex`;
 
 const FIELDS = {
   client:
-    'endpoints timeoutMs attemptTimeoutMs silenceTimeoutMs certsDir tokenFile routing logger ' +
-    'interceptors',
+    'endpoints timeoutMs attemptTimeoutMs silenceTimeoutMs certsDir tokenFile tag routing ' +
+    'logger interceptors',
   call: CALL,
   collection: 'collection',
   span: SPAN,

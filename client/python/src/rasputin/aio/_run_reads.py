@@ -10,18 +10,14 @@ from contextlib import nullcontext
 
 from rasputin import _protocol as protocol
 from rasputin._arguments import BATCH_OPERATIONS_MAX
+from rasputin._failure import conflict_error
 from rasputin._kv_messages import Fields
 from rasputin._protocol import Message
 from rasputin.aio import _runtime as runtime
 from rasputin.aio._caller import Caller
 from rasputin.aio._commits import RunCommits
 from rasputin.aio.scan import Pages, Scan
-from rasputin.errors import (
-    ConflictError,
-    FailedPreconditionError,
-    InvalidArgumentError,
-    RasputinError,
-)
+from rasputin.errors import FailedPreconditionError, InvalidArgumentError, RasputinError
 from rasputin.results import Entry
 
 # These limits are those of rasputin/txn/v1/txn.proto.
@@ -96,8 +92,9 @@ class CheckedReads(_Reads):
         """Also fails if the run has met a conflict."""
         super().check_running()
         if self._commits.conflict is not None:
-            raise ConflictError(
-                "others have changed what this run has read; let the function end to run it again"
+            raise conflict_error(
+                "others have changed what this run has read; let the function end to run it again",
+                self._commits.conflict,
             )
 
     def check_writable(self) -> None:

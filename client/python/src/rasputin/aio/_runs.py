@@ -11,6 +11,7 @@ from rasputin import _protocol as protocol
 from rasputin import _spent
 from rasputin._arguments import Duration, finished
 from rasputin._attempts import next_wait
+from rasputin._failure import conflict_error
 from rasputin._protocol import Message
 from rasputin.aio._caller import Caller
 from rasputin.aio._commits import RunCommits, send_commit
@@ -181,7 +182,8 @@ class Runs:
         return turn
 
     def _lost(self, conflict: Message) -> ConflictError:
-        return ConflictError(
+        return conflict_error(
             f"others changed what the transaction read in each of its {self._conflicts} runs, so "
-            f"nothing was written; {conflict.too_slow or 'try again'}"
+            f"nothing was written; {conflict.too_slow or 'try again'}",
+            conflict,
         )

@@ -56,6 +56,8 @@ class Client(KeyCalls, TransactionCalls, ChangeCalls):
         certs_dir: Switches TLS on. The folder holds ca.crt, and tls.crt with tls.key unless a
             token is used. Renewed files are noticed.
         token_file: The file holds a token. It needs `certs_dir`.
+        tag: Names the program in `rasputin top` and among slow calls. It has 1 to 64 letters,
+            digits, dots, hyphens and underscores.
         interceptors: Client interceptors of gRPC. They see each attempt, with messages as bytes.
         routing: Says whether calls on single keys go straight to the node that leads the key. By
             default they do if an endpoint is a node's own address, and so not a proxy's.
@@ -70,6 +72,7 @@ class Client(KeyCalls, TransactionCalls, ChangeCalls):
         silence_timeout: Duration = 10.0,
         certs_dir: Path | None = None,
         token_file: Path | None = None,
+        tag: str | None = None,
         interceptors: Iterable[object] = (),
         routing: bool | None = None,
     ) -> None:
@@ -82,7 +85,7 @@ class Client(KeyCalls, TransactionCalls, ChangeCalls):
             )
         self._caller = Caller(
             _endpoints.parse(endpoints),
-            CredentialFiles(certs_dir, token_file),
+            CredentialFiles(certs_dir, token_file, arguments.tag(tag)),
             None if timeout is None else arguments.timeout("timeout", timeout),
             arguments.timeout("attempt_timeout", attempt_timeout),
             arguments.timeout("silence_timeout", silence_timeout),

@@ -43,6 +43,13 @@ module Rasputin
 
       def optional_text(given, name) = given.nil? ? nil : text(given, name)
 
+      def tag(given)
+        tag = optional_text(given, "tag")
+        return tag.freeze if tag.nil? || tag.match?(/\A[A-Za-z0-9._-]{1,64}\z/)
+
+        refuse("tag must have 1 to 64 ASCII letters, digits, dots, hyphens and underscores")
+      end
+
       def list(given, name)
         given.is_a?(Enumerable) && !given.is_a?(Hash) ? given : wrong_type(name, "a list", given)
       end

@@ -41,9 +41,9 @@ module Rasputin
         @endpoints = endpoints
         @write = write
         @outlasts_overload = outlasts_overload
-        @waits = @overloads = @refusals = 0
+        @waits = @overloads = @refusals = @unanswered = 0
         @maybe_written = false
-        @last = @principal = @handshakes = @unreached = nil
+        @last = @explanation = @principal = @handshakes = @unreached = nil
       end
 
       def left = (@place&.queued? ? [@deadline, @queued_deadline].max : @deadline) - Clock.now
@@ -58,6 +58,7 @@ module Rasputin
       def note(failure, principal)
         @place&.leave
         @last = failure
+        note_explanation(failure)
         @deadline = [@deadline, @queued_deadline].max if failure.reason == :conflict
         maybe_written! if failure.unknown?
         @principal ||= principal if @maybe_written
@@ -76,7 +77,9 @@ module Rasputin
         wait if wait && left - wait >= @time_min
       end
 
-      def error(failure = @last || Failure.unsent) = failure.to_error(maybe_written: @maybe_written)
+      def error(failure = @explanation || @last || Failure.unsent)
+        failure.to_error(maybe_written: @maybe_written)
+      end
 
       # Each name needs a failed handshake, but a node need not listen at all its addresses.
       def handshake_failed_everywhere?
@@ -85,6 +88,16 @@ module Rasputin
       end
 
       private
+
+      # A node's reason for not serving stays until each address has got no connection [L-2].
+      def note_explanation(failure)
+        if failure.unreached
+          @explanation = nil if (@unanswered += 1) >= @endpoints.addresses.size
+        else
+          @explanation = (failure if failure.code == :unavailable && failure.reason)
+          @unanswered = 0
+        end
+      end
 
       def repeat?
         @unreached = [*@unreached] | [@last.unreached] if @last.unreached

@@ -31,8 +31,8 @@ module Rasputin
       def check_running
         return unless @commits.conflict
 
-        raise ConflictError.new("others have changed what this run has read; let the block end " \
-                                "to run it again", code: :aborted, reason: :conflict)
+        raise Failure.conflict_error("others have changed what this run has read; let the block " \
+                                     "end to run it again", @commits.conflict)
       end
 
       def check_writable = nil

@@ -12,10 +12,10 @@ module Rasputin
         def inspect = "#<Identity>"
         alias_method :to_s, :inspect
       end
-      PLAINTEXT = Identity.new(nil, {}.freeze, :anonymous).freeze
       READ_EVERY = 1
 
-      def initialize(certs_dir, token_file)
+      # The tag may be nil. It travels with the token [L-47].
+      def initialize(certs_dir, token_file, tag)
         if token_file && !certs_dir
           Arguments.refuse("token_file needs certs_dir, because a token is only sent over TLS")
         end
@@ -25,7 +25,8 @@ module Rasputin
         @token_file = token_file && File.expand_path(token_file)
         @lock = Mutex.new
         @texts = nil
-        @identity = PLAINTEXT
+        @headers = { "rasputin-tag" => tag }.compact.freeze
+        @identity = Identity.new(nil, @headers, :anonymous).freeze
         load if certs_dir
       end
 
@@ -55,7 +56,7 @@ module Rasputin
         return if @texts == [tls, token]
 
         user = check(*tls)
-        metadata = token ? { "authorization" => "Bearer #{token}" } : {}
+        metadata = token ? @headers.merge("authorization" => "Bearer #{token}") : @headers
         @identity = Identity.new(tls.freeze, metadata.freeze, token || user).freeze
         @texts = [tls, token]
       end

@@ -38,7 +38,7 @@ module Rasputin
       }.freeze
 
       CLASS_BY_REASON = {
-        conflict: ConflictError, overloaded: OverloadedError, quota_exceeded: QuotaExceededError,
+        overloaded: OverloadedError, quota_exceeded: QuotaExceededError,
         history_gone: HistoryGoneError, offset_out_of_range: OffsetOutOfRangeError,
         object_gone: ObjectGoneError
       }.freeze
@@ -75,6 +75,16 @@ module Rasputin
 
         def interrupted
           new(:cancelled, nil, "the call was interrupted", verdict: Verdict.new(:yes, true, false))
+        end
+
+        # Returns an error with the key that an error's detail or a commit's answer names [L-46].
+        def conflict_error(message, source)
+          if (named = source.conflict)
+            message += "; the error's attribute conflict has the key"
+            conflict = ConflictKey.new(collection: named.collection, key: named.key,
+                                       stop: (named["end"] if named.is_interval))
+          end
+          ConflictError.new(message, code: :aborted, reason: :conflict, conflict:)
         end
 
         def unmet(message) = new(:failed_precondition, :failed_precondition, message)
@@ -151,6 +161,7 @@ module Rasputin
       # Returns the error for the user. It is told whether any attempt may have written [L-6].
       def to_error(maybe_written: false)
         return unknown_outcome if maybe_written && reason != :invalid_argument
+        return Failure.conflict_error(message, @detail) if reason == :conflict
 
         type = closed? ? ClosedError : CLASS_BY_REASON[reason] || CLASS_BY_CODE[code] || Error
         too_old = code == :unimplemented || message.end_with?("is the client newer?")

@@ -167,9 +167,8 @@ module Rasputin
 
       def give_up(conflict)
         advice = conflict.too_slow.empty? ? "try again" : conflict.too_slow
-        raise ConflictError.new("others kept changing what the transaction had read until its " \
-                                "timeout; nothing was written; #{advice}",
-                                code: :aborted, reason: :conflict)
+        raise Failure.conflict_error("others kept changing what the transaction had read until " \
+                                     "its timeout; nothing was written; #{advice}", conflict)
       end
     end
   end

@@ -26,6 +26,8 @@ final class Cluster {
   final System.Logger logger;
   final Outage outage;
   final List<ClientInterceptor> interceptors;
+  /** Each call carries it, unless it is null [L-47]. */
+  final String tag;
   /** This counts the appends that have taken the partitions in turn. */
   final AtomicLong appendTurn = new AtomicLong();
   /** This holds the numbers of partitions of the logs that were appended to by key. */
@@ -45,9 +47,10 @@ final class Cluster {
 
   Cluster(List<Endpoint> endpoints, CredentialFiles credentials, long silence, Executor executor,
       InstantSource wallClock, Leaders.Routing routing, System.Logger logger,
-      List<ClientInterceptor> interceptors) {
+      List<ClientInterceptor> interceptors, String tag) {
     this.logger = logger;
     this.interceptors = interceptors;
+    this.tag = tag;
     buffers = new Buffers(logger);
     outage = new Outage(logger, endpoints);
     this.wallClock = wallClock;
@@ -124,7 +127,7 @@ final class Cluster {
     String what = cause.isHandshake() ? "the TLS handshake with " : "the connection to ";
     String message = "no node of " + rotation.endpoints + " could be reached; " + what + node
         + " failed: " + cause.explanation();
-    return Failure.of(Code.UNAVAILABLE, Reason.STORE_UNREACHABLE, message, cause.cause());
+    return Failure.unreached(message, cause.cause());
   }
 
   /** Lets closing abort something. If the client is closed already, that happens at once. */

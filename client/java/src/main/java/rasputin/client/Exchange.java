@@ -21,6 +21,8 @@ final class Exchange<R> {
   private static final long CONNECT_NANOS = TimeUnit.SECONDS.toNanos(1);
   private static final Metadata.Key<String> CLUSTER_HEADER =
       Metadata.Key.of("rasputin-cluster", Metadata.ASCII_STRING_MARSHALLER);
+  private static final Metadata.Key<String> TAG_HEADER =
+      Metadata.Key.of("rasputin-tag", Metadata.ASCII_STRING_MARSHALLER);
 
   /** Hears of the exchange until it has ended or is cancelled. */
   interface Observer<R> {
@@ -105,6 +107,9 @@ final class Exchange<R> {
           ? CallOptions.DEFAULT
           : CallOptions.DEFAULT.withDeadlineAfter(nanos, TimeUnit.NANOSECONDS);
       Metadata headers = route.credentials().headers();
+      if (cluster.tag != null) {
+        headers.put(TAG_HEADER, cluster.tag);
+      }
       if (route.direct) {
         headers.put(CLUSTER_HEADER, Long.toUnsignedString(route.node().clusterId));
       } else if (isQuestion()) {

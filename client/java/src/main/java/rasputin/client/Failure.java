@@ -13,6 +13,7 @@ import javax.net.ssl.SSLException;
 import rasputin.client.internal.ErrorProto.ErrorDetail;
 import rasputin.client.internal.KvProto;
 import rasputin.client.internal.StatusProto;
+import rasputin.client.internal.TxnProto;
 
 /** The error of an attempt, before it is repeated or reported. Detail and cause may be null. */
 record Failure(Code code, String message, ErrorDetail detail, Throwable cause) {
@@ -31,6 +32,22 @@ record Failure(Code code, String message, ErrorDetail detail, Throwable cause) {
       Pattern.compile("(?s)[:;]?[^:;]*\\b(executed|again|retry|repeat|nothing)\\b.*");
   private static final Metadata.Key<byte[]> DETAILS =
       Metadata.Key.of("grpc-status-details-bin", Metadata.BINARY_BYTE_MARSHALLER);
+  /** Only attempts without a connection have this very object as their detail. */
+  private static final ErrorDetail UNREACHED =
+      of(Code.UNAVAILABLE, Reason.STORE_UNREACHABLE, "").detail();
+
+  static Failure unreached(String message, Throwable cause) {
+    return new Failure(Code.UNAVAILABLE, message, UNREACHED, cause);
+  }
+
+  /** Takes the answer with which a run of a transaction has lost [L-46]. */
+  static Failure conflict(String message, TxnProto.CommitResponse answer) {
+    var detail = of(Code.ABORTED, Reason.CONFLICT, "").detail().toBuilder();
+    if (answer.hasConflict()) {
+      detail.setConflict(answer.getConflict());
+    }
+    return new Failure(Code.ABORTED, message, detail.build(), null);
+  }
 
   static Failure bare(Code code, String message) {
     return new Failure(code, message, null, null);
@@ -76,6 +93,14 @@ record Failure(Code code, String message, ErrorDetail detail, Throwable cause) {
     return detail == null ? ErrorDetail.getDefaultInstance() : detail;
   }
 
+  boolean isUnreached() {
+    return detail == UNREACHED;
+  }
+
+  boolean namesConflict() {
+    return reason() == Reason.CONFLICT && detail.hasConflict();
+  }
+
   long retryAfterNanos() {
     var advice = detailOrEmpty().getRetryAfter();
     long seconds = Math.min(advice.getSeconds(), Limits.FOREVER.getSeconds());
@@ -103,8 +128,9 @@ record Failure(Code code, String message, ErrorDetail detail, Throwable cause) {
 
   RasputinException toException() {
     boolean tooOld = code == Code.UNIMPLEMENTED || message.endsWith("is the client newer?");
-    return RasputinException.of(
-        tooOld ? new Failure(code, UPGRADE_ADVICE + ": " + message, detail, cause) : this);
+    String text = (tooOld ? UPGRADE_ADVICE + ": " : "") + message
+        + (namesConflict() ? "; the exception's method conflict() has the key" : "");
+    return RasputinException.of(new Failure(code, text, detail, cause));
   }
 
   /** Returns what the user sees if this failure ends a call [L-6]. */

@@ -96,6 +96,7 @@ public final class RasputinClient extends KeyCollection implements AutoCloseable
     private long silenceTimeout = TimeUnit.SECONDS.toNanos(10);
     private Path certsDir;
     private Path tokenFile;
+    private String tag;
     private Executor executor;
     private System.Logger logger = System.getLogger("rasputin.client");
     private final List<ClientInterceptor> interceptors = new ArrayList<>();
@@ -156,6 +157,21 @@ public final class RasputinClient extends KeyCollection implements AutoCloseable
     }
 
     /**
+     * Names the program in {@code rasputin top} and among slow calls.
+     *
+     * @throws RasputinException.InvalidArgument It does not consist of 1 to 64 letters, digits,
+     *     dots, hyphens and underscores.
+     */
+    public Builder tag(String name) {
+      if (!name.matches("[A-Za-z0-9._-]{1,64}")) {
+        throw Limits.invalid(
+            "the tag must have 1 to 64 ASCII letters, digits, dots, hyphens and underscores");
+      }
+      tag = name;
+      return this;
+    }
+
+    /**
      * Says whether operations on single keys go straight to the node that leads the key, if its own
      * address can be reached. Otherwise all calls go to the endpoints. By default, leaders are
      * called if an endpoint is a node's own address and not a proxy's.
@@ -209,7 +225,7 @@ public final class RasputinClient extends KeyCollection implements AutoCloseable
       }
       var credentials = new CredentialFiles(certsDir, tokenFile);
       var cluster = new Cluster(endpoints, credentials, silenceTimeout, executor, wallClock,
-          routing, logger, List.copyOf(interceptors));
+          routing, logger, List.copyOf(interceptors), tag);
       return new RasputinClient(
           new Caller(cluster, "", timeout, deliveryTimeout, attemptTimeout, null));
     }

@@ -4,6 +4,7 @@ package rasputin.client;
 
 import java.util.Optional;
 import java.util.OptionalLong;
+import rasputin.client.internal.ErrorProto;
 import rasputin.client.internal.ErrorProto.ErrorDetail;
 
 /**
@@ -18,6 +19,8 @@ public class RasputinException extends RuntimeException {
   private final long oldestVersion;
   private final long oldestOffset;
   private final long endOffset;
+  /** This is null if there is none. */
+  private final transient ErrorProto.ConflictKey conflict;
 
   RasputinException(Failure failure) {
     super(failure.message(), failure.cause());
@@ -27,6 +30,7 @@ public class RasputinException extends RuntimeException {
     oldestVersion = detail.getOldestVersion();
     oldestOffset = detail.getOldestOffset();
     endOffset = detail.getEndOffset();
+    conflict = failure.namesConflict() ? detail.getConflict() : null;
   }
 
   static RasputinException of(Failure failure) {
@@ -56,6 +60,9 @@ public class RasputinException extends RuntimeException {
     ErrorDetail detail = reason == null ? null : Failure.of(code, reason, "").detail().toBuilder()
         .setOldestVersion(oldestVersion).setOldestOffset(oldestOffset).setEndOffset(endOffset)
         .build();
+    if (conflict != null) {
+      detail = detail.toBuilder().setConflict(conflict).build();
+    }
     Failure same = new Failure(code, getMessage() + addition, detail, this);
     return outcomeUnknown() ? new OutcomeUnknown(same) : of(same);
   }
@@ -90,6 +97,14 @@ public class RasputinException extends RuntimeException {
     return offset(endOffset);
   }
 
+  /**
+   * Returns the key that was in the way of a {@link Conflict}, if a node has named one. Serializing
+   * the exception leaves it out.
+   */
+  public Optional<ConflictKey> conflict() {
+    return Optional.ofNullable(conflict).map(ConflictKey::of);
+  }
+
   private OptionalLong offset(long value) {
     return reason == Reason.OFFSET_OUT_OF_RANGE ? OptionalLong.of(value) : OptionalLong.empty();
   }
@@ -103,7 +118,10 @@ public class RasputinException extends RuntimeException {
     }
   }
 
-  /** Other transactions were in the way until the timeout. Nothing was written. */
+  /**
+   * Other transactions were in the way until the timeout. Nothing was written. {@link #conflict()}
+   * says where.
+   */
   public static final class Conflict extends RasputinException {
     private static final long serialVersionUID = 1;
 

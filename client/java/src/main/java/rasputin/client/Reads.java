@@ -30,10 +30,9 @@ final class Reads {
     return lost;
   }
 
-  static RasputinException conflict() {
-    return Failure.of(Code.ABORTED, Reason.CONFLICT, "others have changed what this run has read; "
-        + "let this exception leave the transaction's function, which then runs again")
-        .toException();
+  RasputinException conflict() {
+    return turn.conflict("others have changed what this run has read; "
+        + "let this exception leave the transaction's function, which then runs again");
   }
 
   /** Reads a key that names its collection, as the first read of the run. */

@@ -28,6 +28,7 @@ final class Repeats {
   private int overloads;
   private boolean outlastsOverload;
   private int refusals;
+  private int unanswered;
   private Set<Node> unreached;
   private Set<Endpoint> failedHandshakes;
   private Failure last = TOO_LATE;
@@ -126,9 +127,17 @@ final class Repeats {
     return wait == END || left - wait < attemptMin ? END : wait;
   }
 
-  /** Notes how an attempt ended, without a decision. */
+  /**
+   * Notes how an attempt ended, without a decision. A node's reason for not serving stays until
+   * each address has got no connection [L-2].
+   */
   void note(Failure failure, Route route, boolean mayBeExecuted) {
-    last = failure;
+    unanswered = failure.isUnreached() ? unanswered + 1 : 0;
+    boolean explained =
+        last.code() == Code.UNAVAILABLE && last.reason() != null && !last.isUnreached();
+    if (!failure.isUnreached() || !explained || unanswered >= cluster.size()) {
+      last = failure;
+    }
     if (mayBeExecuted) {
       noteWrite(route);
     }

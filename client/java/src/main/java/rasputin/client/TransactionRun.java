@@ -135,7 +135,7 @@ final class TransactionRun {
             "a transaction cannot be used after its function has ended");
       }
       if (reads.areLost()) {
-        throw Reads.conflict();
+        throw reads.conflict();
       }
       return call.get();
     } finally {

@@ -17,9 +17,9 @@ final class Turn {
   /** This deadline holds once the transaction has queued. */
   final long deadline;
 
-  private ByteString queue = ByteString.EMPTY;
+  /** The last run has ended with this answer. */
+  private TxnProto.CommitResponse answer = TxnProto.CommitResponse.getDefaultInstance();
   private ByteString granted = ByteString.EMPTY;
-  private String tooSlow = "";
   private boolean queued;
 
   Turn(long deadline) {
@@ -33,8 +33,7 @@ final class Turn {
 
   /** Takes the answer that has ended a run, and with it the turn. */
   void noteAnswer(TxnProto.CommitResponse response) {
-    queue = response.getQueue();
-    tooSlow = response.getTooSlow();
+    answer = response;
     granted = ByteString.EMPTY;
   }
 
@@ -59,14 +58,18 @@ final class Turn {
   }
 
   boolean isTooSlow() {
-    return !tooSlow.isEmpty();
+    return !answer.getTooSlow().isEmpty();
   }
 
   /** Returns the error of a transaction that gives up. */
   RasputinException lastConflict() {
     String message = "others kept changing what the transaction read, so nothing was written";
-    String whole = isTooSlow() ? message + "; " + tooSlow : message;
-    return Failure.of(Code.ABORTED, Reason.CONFLICT, whole).toException();
+    return conflict(isTooSlow() ? message + "; " + answer.getTooSlow() : message);
+  }
+
+  /** Returns an error with the key on which the last run has lost [L-46]. */
+  RasputinException conflict(String message) {
+    return Failure.conflict(message, answer).toException();
   }
 
   /**
@@ -74,6 +77,7 @@ final class Turn {
    * or a closing.
    */
   boolean await(Caller caller, long began) {
+    ByteString queue = answer.getQueue();
     if (queue.isEmpty()) {
       return false;
     }

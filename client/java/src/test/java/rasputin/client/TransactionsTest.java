@@ -3,11 +3,15 @@
 package rasputin.client;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 
 import io.grpc.Metadata;
 import io.grpc.Status;
+import java.io.ByteArrayOutputStream;
 import java.io.IOException;
+import java.io.ObjectOutputStream;
+import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.List;
@@ -78,6 +82,28 @@ class TransactionsTest {
       transaction.get("b");
     });
     assertEquals(List.of(0L, 7L), asked);
+  }
+
+  @Test
+  void eachReadOfALostRunNamesTheKeyAndTheExceptionStaysSerializable() throws IOException {
+    var lost = TxnProto.CommitResponse.newBuilder();
+    lost.getConflictBuilder().setCollection("shop").setKey(Bytes.of("secret").raw);
+    node.unary("TxnService/Commit", TxnProto.CommitRequest.parser(), request -> lost.build());
+    List<RasputinException> errors = new CopyOnWriteArrayList<>();
+    client.useTransaction(transaction -> {
+      while (errors.size() < 2) {
+        errors.add(assertThrows(RasputinException.Conflict.class, () -> transaction.getMany("k")));
+      }
+    });
+    var expected = new ConflictKey("shop", Bytes.of("secret"), Optional.empty());
+    for (RasputinException error : List.of(errors.get(0), errors.get(1).copy())) {
+      assertEquals(Optional.of(expected), error.conflict());
+      var bytes = new ByteArrayOutputStream();
+      try (var out = new ObjectOutputStream(bytes)) {
+        out.writeObject(error);
+      }
+      assertFalse(bytes.toString(StandardCharsets.ISO_8859_1).contains("secret"));
+    }
   }
 
   @Test
