@@ -180,6 +180,7 @@ class Change {
   void Write() {
     rows_->BeginRevision(command_.id());
     AccessEntry entry = entry_;
+    if (entry.has_user()) SettleLimit(entry.mutable_user()->mutable_user());
     if (entry.has_user() && old_.has_user()) {
       entry.mutable_user()->set_client_id_mask(old_.user().client_id_mask());
     }
@@ -190,6 +191,13 @@ class Change {
       Doom(rows_->Find(AccessRows::Index::kTokensOfParent, name_));
     Doom(LongExpired());
     DeleteDoomed();
+  }
+
+  // A program that knows nothing of limits must not remove one.
+  void SettleLimit(type::v1::User* user) const {
+    const type::v1::User& before = old_.user().user();
+    if (!user->has_limit() && before.has_limit()) *user->mutable_limit() = before.limit();
+    if (user->limit().ByteSizeLong() == 0) user->clear_limit();
   }
 
   std::vector<std::string> LongExpired() {

@@ -32,6 +32,8 @@ inline constexpr uint32_t kGrowingRangesVersion = 16;
 inline constexpr uint32_t kKeyRangesVersion = 16;
 // Ranges keep a change index, name transactions and log expiries [T-121].
 inline constexpr uint32_t kChangeIndexVersion = 16;
+// Users have limits [T-140].
+inline constexpr uint32_t kUserLimitsVersion = 16;
 inline constexpr uint32_t kNewestClusterVersion = 16;
 
 // Reads a cluster version from a field, which is 0 in stored data of the first version.

@@ -70,6 +70,7 @@
 #include "server/front/services/admin/cluster_verify_calls.h"
 #include "server/front/services/admin/collection_calls.h"
 #include "server/front/services/admin/collection_founder.h"
+#include "server/front/services/admin/hot_key_finder.h"
 #include "server/front/services/admin/peer_calls.h"
 #include "server/front/services/admin/protected_timestamp_calls.h"
 #include "server/front/services/backups/backup_calls.h"
@@ -237,14 +238,15 @@ class FrontEnd::Impl {
   EtcdCalls etcd_calls{&parts, &options, self,   store,   &counters, &router,      &dispatcher,
                        &meta,  &calls,   &items, &upkeep, &workers,  &inner_calls, &pins};
 
-  ClusterRangeCalls range_calls{&parts, &options, &router,   &dispatcher,
-                                &meta,  &leaders, &splitter, &merger};
+  HotKeyFinder hot_keys{&parts, &options, &router, &dispatcher, &meta, &calls};
+  ClusterRangeCalls range_calls{&parts,   &options,  &router, &dispatcher, &meta,
+                                &leaders, &splitter, &merger, &hot_keys};
   ClusterLeaseCalls lease_calls{&parts, &options, &router, &dispatcher, &meta, &leaders};
   ClusterReplicaCalls replica_calls{&parts, &options, &router, &dispatcher, &meta, &leaders};
   ClusterVerifyCalls verify_calls{&parts, &router, &dispatcher, &meta};
   ClusterStatusCalls status_calls{&parts, &options, store, &router, &dispatcher, &meta, &version};
   ClusterUpgradeCalls upgrade_calls{&parts, &router, &upgrader};
-  ClusterLoadCalls load_calls{&parts, &options, &router, &dispatcher};
+  ClusterLoadCalls load_calls{&parts, &options, &router, &dispatcher, &hot_keys};
   ClusterPlacementCalls placement_calls{&parts, &options, &router, &dispatcher, &meta};
   ClusterSettingCalls setting_calls{&parts, &options, &router, &meta, &settings};
   CollectionFounder founder{&parts, &options, store,     &router,       &dispatcher,
@@ -257,7 +259,7 @@ class FrontEnd::Impl {
                                       &lease_ranges, &lease_sweeper};
   DirectoryCalls directory_calls{&parts, &options, store, &router, &meta, &calls, &leaders};
   DirectoryFollowCalls follow_calls{&parts, &router, &calls, &follower};
-  AuthCalls auth_calls{&parts, &options, store, &router, &dispatcher, &meta, &calls};
+  AuthCalls auth_calls{&parts, &options, store, &router, &dispatcher, &meta, &calls, &version};
   PeerCalls peer_calls{&parts, store, &router, &meta, &version, &follower};
 
   HeadroomWatch headroom{&parts, &options, self, store, &router, &dispatcher};

@@ -24,8 +24,9 @@ Permissions::Permissions(storage::v1::AccessBook book, const Permissions* before
       const auto role = roles_.find(name);
       if (role != roles_.end()) roles.push_back(role->second);
     }
-    users_.try_emplace(record.user().name(),
-                       User{Grants(std::move(roles)), record.client_id_mask()});
+    const type::v1::User& user = record.user();
+    users_.try_emplace(user.name(), User{Grants(std::move(roles)), record.client_id_mask(),
+                                         user.has_limit() ? &user.limit() : nullptr});
   }
   for (const auto& record : book_.tokens()) tokens_[record.token().id()] = &record;
   for (const auto& certificate : book_.refused()) refused_.insert(certificate.key_id());

@@ -22,6 +22,7 @@ class Permissions {
   struct User {
     Grants grants;
     uint64_t client_id_mask = 0;
+    const type::v1::RateLimit* limit = nullptr;  // It is null without one.
   };
 
   // The time that this takes grows with the size of the book. Unchanged roles are shared with

@@ -64,6 +64,7 @@ Principal::Principal(Proof proof, Caller named, const Permissions* permissions)
                  permissions == nullptr ? nullptr : permissions->FindUser(caller_.user)) {
     grants_ = user->grants;
     caller_.client_id_mask = user->client_id_mask;
+    if (user->limit != nullptr) limit_ = *user->limit;
   }
   caller_.operates = grants_.Has(type::v1::ACTION_OPERATE);
   caller_.is_admin = grants_.Has(type::v1::ACTION_ADMIN);
@@ -75,6 +76,7 @@ std::string Principal::Describe() const {
   response.set_credential(CredentialOf(proof_));
   response.set_credential_id(caller_.credential_id);
   response.set_expires_at_seconds(caller_.expires_at_seconds);
+  if (limit_.has_value()) *response.mutable_limit() = *limit_;
   for (const auto& index : grants_.roles()) {
     if (!index->role().name().empty()) response.add_roles(index->role().name());
     response.mutable_grants()->MergeFrom(index->role().grants());

@@ -7,10 +7,12 @@
 #define RASPUTIN_SERVER_FRONT_ACCESS_PRINCIPAL_H_
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
 
+#include "rasputin/type/v1/rights.pb.h"
 #include "server/front/access/grants.h"
 #include "server/front/access/permissions.h"
 #include "server/front/ports/ports.h"
@@ -36,6 +38,8 @@ class Principal final : public Sight {
   bool provisional() const { return provisional_; }
   const Caller& caller() const { return caller_; }
   const Grants& grants() const { return grants_; }
+  // Returns null unless the principal is a user with a limit.
+  const type::v1::RateLimit* limit() const { return limit_.has_value() ? &*limit_ : nullptr; }
   // Returns the encoded WhoAmIResponse.
   std::string Describe() const;
 
@@ -59,6 +63,7 @@ class Principal final : public Sight {
   const bool provisional_;
   Caller caller_;
   Grants grants_;
+  std::optional<type::v1::RateLimit> limit_;
 };
 
 }  // namespace rasputin::server

@@ -12,6 +12,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
+#include "range/types/formats.h"
 #include "rasputin/auth/v1/auth.pb.h"
 #include "server/front/calls/admin_message.h"
 #include "server/front/calls/call_status.h"
@@ -122,11 +123,19 @@ Task<CallResult> AuthCalls::Change(OpenCall call) {
   job.deadline = call.deadline;
   job.wanted = [this, id = call.id] { return calls_->Contains(id); };
 
-  int& running = running_changes_[caller->user];
-  if (!caller->is_admin && running >= kRunningChangesMax) co_return TooManyChanges();
+  std::string user = caller->user;
+  const bool is_admin = caller->is_admin;
+  // Older nodes would neither enforce a limit nor keep it.
+  if (job.command.entry().user().user().has_limit()) {
+    const RangeAnswer known = co_await version_->Require(range::kUserLimitsVersion, call.deadline);
+    if (!known.ok()) co_return ToCallResult(known, *router_);
+  }
+
+  int& running = running_changes_[user];
+  if (!is_admin && running >= kRunningChangesMax) co_return TooManyChanges();
   ++running;
   // A command that was sent counts until its answer, even if the call is cancelled.
-  const auto made = co_await Shield(&tasks_, RunCounted(caller->user, std::move(job)));
+  const auto made = co_await Shield(&tasks_, RunCounted(std::move(user), std::move(job)));
   if (!made.ok()) co_return ToCallResult(made, *router_);
   response.mutable_change()->set_revision(made->revision);
   for (const uint64_t store : made->unconfirmed_stores)

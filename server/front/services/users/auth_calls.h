@@ -11,6 +11,7 @@
 #include <string>
 
 #include "server/front/calls/call_table.h"
+#include "server/front/directory/cluster_version.h"
 #include "server/front/directory/permissions_changer.h"
 #include "server/front/routing/front_part.h"
 
@@ -19,13 +20,14 @@ namespace rasputin::server {
 class AuthCalls : public FrontPart {
  public:
   AuthCalls(PartList* parts, const FrontOptions* options, StorePort* store, api::Router* router,
-            Dispatcher* dispatcher, MetaClient* meta, CallTable* calls)
+            Dispatcher* dispatcher, MetaClient* meta, CallTable* calls, ClusterVersion* version)
       : FrontPart(parts),
         options_(options),
         store_(store),
         router_(router),
         meta_(meta),
         calls_(calls),
+        version_(version),
         changer_(parts, options, dispatcher, meta) {}
 
   // Each request is decoded only after its caller and its size have been checked.
@@ -55,6 +57,7 @@ class AuthCalls : public FrontPart {
   api::Router* const router_;
   MetaClient* const meta_;
   CallTable* const calls_;
+  ClusterVersion* const version_;
   PermissionsChanger changer_;
   std::map<std::string, int> running_changes_;  // The key is the user. No count is 0.
 };

@@ -193,6 +193,7 @@ absl::StatusOr<AuthChange> ToChange(const auth::v1::PutUserRequest& request,
   AuthChange change = ChangeOf(AccessKind::kUser, user.name());
   storage::v1::UserRecord* record = change.command.mutable_entry()->mutable_user();
   record->mutable_user()->set_name(user.name());
+  if (user.has_limit()) *record->mutable_user()->mutable_limit() = user.limit();
   std::set<std::string> distinct;
   for (const std::string& role : user.roles()) {
     if (status = api::CheckName("role", role); !status.ok()) return status;
