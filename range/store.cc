@@ -495,6 +495,7 @@ void Store::OnDirectReads(const ClockReading& now, const DirectReadLoad& load) {
   // The range may have been split since.
   if (Contains(replica->descriptor(), load.full_key)) work.key = load.full_key;
   work.end_key = load.end_key;
+  work.collection_type = replica->descriptor().collection_type();
   work.reads = static_cast<uint32_t>(load.reads);
   work.bytes = load.answer_bytes;
   work.cpu = load.time;

@@ -23,13 +23,14 @@ bool Seek(uint32_t first, uint32_t last, WireReader* reader) {
 
 }  // namespace
 
-bool AppendBatchKey(const absl::Cord& batch, uint32_t index, std::string* out) {
+bool AppendBatchKey(const absl::Cord& batch, uint32_t index, std::string* out, bool* writes) {
   WireReader request(batch);
   for (uint32_t i = 0; i <= index; ++i) {
     if (!Seek(kOperationsField, kOperationsField, &request)) return false;
   }
   WireReader operation = request.Message();
   if (!Seek(1, kKindFieldMax, &operation)) return false;
+  if (writes != nullptr) *writes = operation.field() != 1;
   WireReader fields = operation.Message();
   if (Seek(kKeyField, kKeyField, &fields)) CordBytes(batch).AppendTo(fields.span(), out);
   return true;

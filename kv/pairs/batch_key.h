@@ -13,7 +13,9 @@
 namespace rasputin::kv {
 
 // Appends the key of the operation at `index`. Returns false if the batch has no such operation.
-bool AppendBatchKey(const absl::Cord& batch, uint32_t index, std::string* out);
+// `writes` may be null, and otherwise learns whether the operation is more than a get.
+bool AppendBatchKey(const absl::Cord& batch, uint32_t index, std::string* out,
+                    bool* writes = nullptr);
 
 }  // namespace rasputin::kv
 

@@ -64,6 +64,8 @@ uint32_t KeySampler::Wants(consensus::Instant now, uint32_t operations, uint32_t
     stride_ = std::max<uint32_t>(1, in_second_ / kPerSecond);
     in_second_ = 0;
     second_ = second;
+    // A gap that was drawn during a burst would outlast many seconds of a lighter load.
+    skip_ = std::min(skip_, 2 * std::max(stride_, stride_min));
   }
   in_second_ += operations;
   uint32_t wanted = 0;
@@ -74,6 +76,12 @@ uint32_t KeySampler::Wants(consensus::Instant now, uint32_t operations, uint32_t
   }
   skip_ -= std::min(skip_, operations);
   return wanted;
+}
+
+float KeySampler::WeightOf(uint32_t wanted, uint32_t operations, uint32_t stride_min) const {
+  const auto stride = static_cast<float>(std::max(stride_, stride_min));
+  return wanted < kWantedMax ? stride
+                             : std::max(stride, static_cast<float>(operations) / kWantedMax);
 }
 
 void KeySampler::Observe(absl::string_view first, absl::string_view last) {

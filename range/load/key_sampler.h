@@ -40,6 +40,8 @@ class KeySampler {
   // Returns how many of the `operations` that come now are to be observed, at most 16. On average
   // that is no more than one in `stride_min`.
   uint32_t Wants(consensus::Instant now, uint32_t operations = 1, uint32_t stride_min = 1);
+  // Returns how many requests each of the `wanted` observations of the last call stands for.
+  float WeightOf(uint32_t wanted, uint32_t operations, uint32_t stride_min) const;
   // Draws a number below `count`, which must not be 0.
   uint32_t Draw(uint32_t count) { return static_cast<uint32_t>(Random() % count); }
   // A request that touched the keys from `first` to `last`, both included.

@@ -4,8 +4,10 @@
 
 #include <algorithm>
 #include <string>
+#include <vector>
 
 #include "kv/pairs/batch_key.h"
+#include "range/load/request_keys.h"
 #include "range/types/descriptor.h"
 
 namespace rasputin::range {
@@ -21,14 +23,27 @@ bool IsLoad(kv::Operation operation) {
   return kv::IsOfClients(operation) || kv::FamilyOf(operation) == kv::Family::kMeta;
 }
 
-// A batch is divided among the halves of a split, so its bounds say nothing about where to split.
-void Sample(const RequestWork& work, KeySampler* keys) {
-  if (work.batch == nullptr) return keys->Observe(work.first_key, work.last_key);
-  std::string key(work.first_key.substr(0, work.first_key.size() - UserKey(work.first_key).size()));
-  if (kv::AppendBatchKey(*work.batch, keys->Draw(work.operations), &key)) keys->Observe(key, key);
-}
-
 }  // namespace
+
+void LoadBook::Sample(consensus::Instant now, const RequestWork& work, float weight,
+                      RangeMeter* meter) {
+  if (work.batch == nullptr) {
+    meter->keys.Observe(work.first_key, work.last_key);
+    // Subscribers and watchers ask once for each change, which would halve the share of its key.
+    const bool follows = kv::HasTrait(work.operation, kv::Trait::kFeed) ||
+                         kv::HasTrait(work.operation, kv::Trait::kAwaitsNews);
+    if (work.body == nullptr || follows) return;
+    return meter->hot_keys.Observe(now, weight,
+                                   KeysOfRequest(work.collection_type, work.operation,
+                                                 work.first_key, *work.body, &key_draw_));
+  }
+  // A batch is divided among the halves of a split, so its bounds say nothing about where to split.
+  std::string key(work.first_key.substr(0, work.first_key.size() - UserKey(work.first_key).size()));
+  bool writes = false;
+  if (!kv::AppendBatchKey(*work.batch, meter->keys.Draw(work.operations), &key, &writes)) return;
+  meter->keys.Observe(key, key);
+  meter->hot_keys.Observe(now, weight, KeysOfRow(work.collection_type, key, writes));
+}
 
 RangeMeter* LoadBook::MeterOf(consensus::Instant now, consensus::RangeId range,
                               RangeLoadState* load) {
@@ -74,9 +89,14 @@ void LoadBook::OnDirectReads(consensus::Instant now, consensus::RangeId range,
   counts.reads = work.reads;
   counts.read_bytes = work.bytes;
   counts.cpu_ns = static_cast<uint64_t>(std::max<int64_t>(0, work.cpu.count()));
-  KeySampler& keys = Count(now, range, counts, load)->keys;
-  if (!work.key.empty() && keys.Wants(now, work.reads, stride_min_) > 0) {
-    keys.Observe(work.key, work.end_key.empty() ? work.key : work.end_key);
+  RangeMeter* meter = Count(now, range, counts, load);
+  const uint32_t wanted = work.key.empty() ? 0 : meter->keys.Wants(now, work.reads, stride_min_);
+  if (wanted > 0) {
+    meter->keys.Observe(work.key, work.end_key.empty() ? work.key : work.end_key);
+    std::vector<KeyUse> keys;
+    if (work.end_key.empty()) keys = KeysOfRow(work.collection_type, work.key, /*writes=*/false);
+    const float each = meter->keys.WeightOf(wanted, work.reads, stride_min_);
+    meter->hot_keys.Observe(now, each * static_cast<float>(wanted), keys);
   }
   AddAnswers(work.end_key.empty() ? kv::Operation::kGet : kv::Operation::kScan, work.latency,
              work.key.size() + work.bytes / work.reads, work.reads, load);
@@ -92,8 +112,9 @@ void LoadBook::OnRequest(consensus::Instant now, consensus::RangeId range, const
   RangeMeter* meter = Count(now, range, counts, load);
   if (writes) meter->bytes_since += work.bytes;
   if (!work.first_key.empty()) {
-    for (uint32_t n = meter->keys.Wants(now, work.operations, stride_min_); n > 0; --n) {
-      Sample(work, &meter->keys);
+    const uint32_t wanted = meter->keys.Wants(now, work.operations, stride_min_);
+    for (uint32_t i = 0; i < wanted; ++i) {
+      Sample(now, work, meter->keys.WeightOf(wanted, work.operations, stride_min_), meter);
     }
   }
   // What never hears of processor time must not grow without bound.

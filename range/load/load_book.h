@@ -35,6 +35,9 @@ struct RequestWork {
   absl::string_view last_key;
   // The encoded request if it is a batch. Its own keys are then sampled instead of its bounds.
   const absl::Cord* batch = nullptr;
+  // The encoded request, and the type in the range's descriptor. Without a body, no key is hot.
+  const absl::Cord* body = nullptr;
+  int collection_type = 0;
 };
 
 // Gets, or else scans, of one range that were served outside the store's turns.
@@ -45,6 +48,7 @@ struct DirectReadWork {
   consensus::Duration cpu{};      // Of all of them.
   consensus::Duration latency{};  // Of one of them.
   absl::string_view end_key{};    // Where the scan from `key` has ended. It is empty for gets.
+  int collection_type = 0;        // As in RequestWork.
 };
 
 class LoadBook {
@@ -100,6 +104,8 @@ class LoadBook {
   // Adds to the range and to the total, and returns the range's meter.
   RangeMeter* Count(consensus::Instant now, consensus::RangeId range, const LoadCounts& counts,
                     RangeLoadState* load);
+  // Observes one request, or one operation of a batch, that stands for `weight` of them.
+  void Sample(consensus::Instant now, const RequestWork& work, float weight, RangeMeter* meter);
   void Tally(consensus::RangeId range, const LoadCounts& counts, RangeMeter* meter);
   void AddAnswers(kv::Operation operation, consensus::Duration latency, uint64_t bytes,
                   uint32_t count, RangeLoadState* load);
@@ -111,6 +117,7 @@ class LoadBook {
   uint32_t stride_min_ = 1;
   consensus::Instant stride_until_ = consensus::Instant::min();
   uint32_t answer_draw_ = 0;  // A Weyl sequence, which follows no period of the load.
+  uint64_t key_draw_ = 0;     // Draws among the keys of a transaction.
   OperationHistograms histograms_{kSlots};
   std::set<consensus::RangeId> metered_;
   std::vector<RangeTally> tallies_;

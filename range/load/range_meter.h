@@ -1,8 +1,8 @@
 // What the leader of a range measures of it while it has something to do.
 //
 // Exists only while there is load: a replica of an idle range holds a null pointer. At most 4 KiB,
-// and 128 bytes for each of 20 sampled keys. Not thread-safe; not replicated: a new leader measures
-// anew.
+// 128 bytes for each of 20 sampled keys, and 16 counters of hot keys with up to 1 KiB of each key.
+// Not thread-safe; not replicated: a new leader measures anew.
 
 #ifndef RASPUTIN_RANGE_LOAD_RANGE_METER_H_
 #define RASPUTIN_RANGE_LOAD_RANGE_METER_H_
@@ -13,6 +13,7 @@
 #include <optional>
 
 #include "consensus/core/types.h"
+#include "range/load/hot_keys.h"
 #include "range/load/key_sampler.h"
 #include "range/load/load_window.h"
 #include "range/load/operation_histograms.h"
@@ -34,6 +35,7 @@ struct RangeMeter {
 
   LoadWindow window;
   KeySampler keys;
+  HotKeys hot_keys;
   OperationHistograms histograms;
   consensus::Instant last_request;
   bool active = true;        // Since the last review.

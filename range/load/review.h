@@ -72,6 +72,8 @@ struct RangeReview {
   SplitVerdict split;
   // Since the leader began to measure; only where one range was asked for (Store::DescribeLoad).
   std::vector<type::v1::OperationLoad> operations;
+  // Only Store::DescribeLoad gives these. They have full keys, which no permission has judged yet.
+  std::vector<type::v1::HotKey> hot_keys;
 };
 
 struct ReviewOptions {

@@ -7,6 +7,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "api/text/amounts.h"
+#include "api/text/hot_key_advice.h"
 #include "kv/types/survey.h"
 #include "range/load/figures.h"
 #include "range/load/relief_cuts.h"
@@ -90,6 +91,16 @@ struct Place {
 
 bool Legal(const RangeDescriptor& range, const std::string& key) {
   return ValidateSplit(range, key, range.collection_id()).ok();
+}
+
+// Returns the refusal for a range in which one key has most requests, or nullopt.
+std::optional<Place> BlameHotKey(const SplitInput& input) {
+  if (!input.hottest.has_value() || input.hottest->share() <= kHotShare) return std::nullopt;
+  return Place{"",
+               absl::StrCat(FormatShare(input.hottest->share()),
+                            " of them are for one hot key, which no split divides and `rasputin "
+                            "top` names; ",
+                            api::HotKeyAdvice(*input.hottest))};
 }
 
 Place IsolateHotKey(const RangeDescriptor& range, const LoadDivision& division) {
@@ -187,6 +198,10 @@ Place PlaceBySamples(const SplitInput& input, const LoadDivision& division,
 Place PlaceByLoad(const SplitInput& input, const LoadDivision& division,
                   const SplitThresholds& thresholds) {
   Place place = PlaceBySamples(input, division, thresholds);
+  // The samples know no hot key that is long, or that transactions touch beside others.
+  if (place.key.empty() && division.kind != LoadDivision::Kind::kHotKey) {
+    return BlameHotKey(input).value_or(place);
+  }
   if (place.key.empty() || input.round == nullptr) return place;
   place.key = input.round(place.key);
   if (Legal(*input.descriptor, place.key)) return place;
@@ -208,10 +223,14 @@ std::string WhyNotNow(const SplitInput& input, const SplitRules& rules) {
 Place PlaceForRelief(const SplitInput& input, const SplitThresholds& thresholds,
                      const SplitRules& rules) {
   using Kind = LoadDivision::Kind;
-  if (!input.strain->relievable) return {"", input.strain->text};
+  const bool divides = input.store_share >= kReliefShareMin;
+  if (!input.strain->relievable) {
+    // The strain advises more machines, which one key cannot use.
+    const Place strained = {"", input.strain->text};
+    return divides && input.strain->near_limit ? BlameHotKey(input).value_or(strained) : strained;
+  }
   const Place whole = {"", absl::StrCat("that is only ", FormatShare(input.store_share),
                                         " of its store's load, so it can be moved whole")};
-  const bool divides = input.store_share >= kReliefShareMin;
   if (input.store_share < kCutOutShareMin) return whole;
   if (std::string wait = WhyNotNow(input, rules); !wait.empty()) return {"", std::move(wait)};
   // Both halves would inherit the learner, and could not be moved until it has been removed.
@@ -226,17 +245,17 @@ Place PlaceForRelief(const SplitInput& input, const SplitThresholds& thresholds,
   }
   if (!divides) return whole;
   if (division.kind == Kind::kTail || division.kind == Kind::kHead) {
-    return {"",
-            "they move along the keys, so one half would get them all; keys that do not grow in "
-            "order would spread them"};
+    return BlameHotKey(input).value_or(
+        Place{"",
+              "they move along the keys, so one half would get them all; keys that do not grow in "
+              "order would spread them"});
   }
   if (division.kind == Kind::kHotKey && division.same > kReliefHotShareMax &&
       input.round == nullptr) {
-    return {
-        "",
-        absl::StrCat(
-            FormatShare(division.same),
-            " of them are for one hot key, which no split divides; spread them over more keys")};
+    return BlameHotKey(input).value_or(
+        Place{"", absl::StrCat(FormatShare(division.same),
+                               " of them are for one hot key, which no split divides; spread them "
+                               "over more keys")});
   }
   return PlaceByLoad(input, division, thresholds);
 }

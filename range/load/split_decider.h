@@ -30,7 +30,8 @@ struct SplitInput {
   bool must_wait = false;                            // As many splits are under way as may be.
   const StoreStrain* strain = nullptr;               // Null: not known.
   std::optional<LoadRates> recent;                   // As `sustained`, for half of the time.
-  double store_share = 0;  // The part of the store's load that `recent` is.
+  double store_share = 0;                   // The part of the store's load that `recent` is.
+  std::optional<type::v1::HotKey> hottest;  // It only explains why there is no split.
   // Asked where the range is to be split by its size: see MiddleKey. Empty: no key divides it.
   // Null: somebody only wants to know whether a threshold is exceeded.
   std::function<std::optional<std::string>()> middle;

@@ -333,6 +333,28 @@ TEST(SplitDecider, DoesNotSplitWhereNoReliefWouldFollow) {
   expect_refusal(Sample("m", 200, 200, 600), 1, "scans cross");
 }
 
+TEST(SplitDecider, AdvisesNoMachinesAgainstAHotKey) {
+  ReliefCase c;
+  c.strain = {true, false, "add machines"};
+  c.input.hottest.emplace().set_share(0.9);
+  const std::string blame =
+      "it serves 3,000 requests/s, but 90% of them are for one hot key, which no split divides and "
+      "`rasputin top` names; ";
+  ExpectNone(c.Decide(),
+             blame + "cache it, read it with a staleness, or spread copies over more keys");
+  c.input.store_share = 0.2;
+  ExpectNone(c.Decide(), "it serves 3,000 requests/s, but add machines");
+  // A key that is longer than the samples looks like a tail, and one of transactions like scans.
+  c.input.store_share = 1;
+  c.strain.relievable = true;
+  c.input.hottest->set_write_share(1);
+  for (const KeySample& sample : {Sample("m", 0, 1000), Sample("m", 200, 200, 600)}) {
+    c.samples = {sample};
+    ExpectNone(c.Decide(),
+               blame + "spread its writes over more keys, and change a counter with adds");
+  }
+}
+
 TEST(SplitDecider, ATypeRoundsTheKeyOfASplitByLoad) {
   Case c;
   c.Busy();

@@ -57,7 +57,7 @@ StoreId ReplicaState::LeaderStore() const {
 }
 
 Response ReplicaState::NotLeader() const {
-  Response response = Refuse(Outcome::kNotLeader, "this store does not lead the range");
+  Response response = Refuse(Outcome::kNotLeader, "no leader of the range has answered: try again");
   response.leader_store = LeaderStore();
   return response;
 }
@@ -126,6 +126,8 @@ void ReplicaState::RecordLoad(const ClockReading& now, const Request& request,
   work.operation = request.operation;
   work.writes = kv::IsWrite(request.operation);
   work.bytes = bytes;
+  work.body = &request.body;
+  work.collection_type = descriptor.collection_type();
   // Requests to the meta range have no keys.
   if (kv::FamilyOf(request.operation) != kv::Family::kMeta) {
     work.first_key = request.first_key;

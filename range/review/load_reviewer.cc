@@ -181,7 +181,8 @@ std::optional<RangeReview> LoadReviewer::DescribeLoad(const ClockReading& now, R
   review.load = LoadOf(now, replica);
   review.load.set_store_share(HighestShareOf(now.boot, review.load, &loads_->total()));
   review.split = DecideSplit(SplitInputOf(now, replica), review.thresholds, options_->split);
-  const RangeMeter* meter = replica->load().meter.get();
+  RangeMeter* meter = replica->load().meter.get();
+  if (meter != nullptr) review.hot_keys = meter->hot_keys.Hottest(now.boot);
   if (!briefly && meter != nullptr)
     review.operations = meter->histograms.Export(replica->scope().item_type != nullptr);
   return review;
@@ -334,6 +335,8 @@ RangeLoad LoadReviewer::LoadOf(const ClockReading& now, Replica* replica) {
   LoadPeaks peaks;
   SetRates(RatesOf(now.boot, state.meter.get(), &peaks), &load);
   SetPeaks(peaks, &load);
+  const std::vector<type::v1::HotKey> hot = state.meter->hot_keys.Hottest(now.boot);
+  if (!hot.empty()) load.set_hot_share(hot.front().share());
   return load;
 }
 
@@ -373,6 +376,8 @@ SplitInput LoadReviewer::SplitInputOf(const ClockReading& now, Replica* replica)
   input.store_share = ShareOf(input.recent.value_or(LoadRates()),
                               loads_->total().Sustained(now.boot, half).value_or(LoadRates()));
   input.samples = &meter->keys.samples();
+  std::vector<type::v1::HotKey> hot = meter->hot_keys.Hottest(now.boot);
+  if (!hot.empty()) input.hottest = std::move(hot.front());
   input.bytes_before = [this, replica](const std::string& key) {
     const kv::KeySpan data = kv::SpansOf({0, replica->descriptor().start_key(), key})[0];
     return engine_->ApproximateBytes(data.begin, data.end);

@@ -62,7 +62,7 @@ Response StoreResponder::Answer(const ClockReading& now, ForwardKind kind,
     case ForwardKind::kPlan:
       return DescribePlan(now, request.range);
     case ForwardKind::kDescribeRange:
-      return DescribeRange(now, request.range, /*briefly=*/!request.body.empty());
+      return DescribeRange(now, request.range, request.body);
     case ForwardKind::kTransferLease:
       return TransferLease(now, request.range, target);
     case ForwardKind::kPermissions:
@@ -157,7 +157,9 @@ Response StoreResponder::DescribePlan(const ClockReading& now, RangeId range) co
   return Success(filtered);
 }
 
-Response StoreResponder::DescribeRange(const ClockReading& now, RangeId range, bool briefly) {
+Response StoreResponder::DescribeRange(const ClockReading& now, RangeId range,
+                                       const absl::Cord& body) {
+  const bool briefly = !body.empty();
   const std::optional<ReplicaSummary> replica = store_->FindReplica(now, range);
   if (!replica.has_value()) return NoReplica(range);
   admin::v1::DescribeRangeResponse report =
@@ -174,6 +176,9 @@ Response StoreResponder::DescribeRange(const ClockReading& now, RangeId range, b
     *report.mutable_load() = std::move(review->load);
     *report.mutable_thresholds() = std::move(review->thresholds);
     *report.mutable_operations() = {review->operations.begin(), review->operations.end()};
+    if (body == absl::string_view(kWithHotKeys)) {
+      *report.mutable_hot_keys() = {review->hot_keys.begin(), review->hot_keys.end()};
+    }
   }
   for (auto& decision : decisions) *report.add_decisions() = std::move(decision);
   Response response = Success(report);

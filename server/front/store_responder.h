@@ -65,7 +65,7 @@ class StoreResponder final : public StoreRequestHandler {
   range::Response DescribeLoad(const ClockReading& now);
   // If `range` is set, the answer covers only that range.
   range::Response DescribePlan(const ClockReading& now, RangeId range) const;
-  range::Response DescribeRange(const ClockReading& now, RangeId range, bool briefly);
+  range::Response DescribeRange(const ClockReading& now, RangeId range, const absl::Cord& body);
   range::Response TransferLease(const ClockReading& now, RangeId range, StoreId target);
   range::Response RecordVersion(const ClockReading& now, const absl::Cord& body);
   range::Response ConfirmPermissions(const absl::Cord& change) const;

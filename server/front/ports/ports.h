@@ -228,6 +228,8 @@ using consensus::wire::ForwardKind;
 
 // The body of a kDescribeRange request that asks for the short answer.
 inline constexpr char kBriefly[] = "briefly";
+// This body asks for the short answer with `hot_keys`, which are full keys there.
+inline constexpr char kWithHotKeys[] = "hot keys";
 
 // A request on its way to another store. It travels at most api::kHopsMax hops.
 using ForwardRequest = consensus::wire::BasicForwardRequest<kv::Operation, kv::RequestId>;

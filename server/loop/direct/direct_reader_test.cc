@@ -228,6 +228,17 @@ TEST_F(DirectReaderTest, CountsEachGetOnce) {
   EXPECT_EQ(loads[0].full_key, kv::FullKey(2, "c"));
 }
 
+TEST_F(DirectReaderTest, SamplesEachPlaceOfARepeatedSeriesAlike) {
+  uint64_t of_c = 0;
+  for (int series = 0; series < 400; ++series) {
+    for (int i = 0; i < 16; ++i) Get(i == 0 || i == 1 || i == 4 || i == 9 ? "c" : "cc");
+    std::vector<range::DirectReadLoad> loads;
+    table.TakeLoads(&loads);
+    for (const auto& load : loads) of_c += load.full_key == kv::FullKey(2, "c") ? load.reads : 0;
+  }
+  EXPECT_NEAR(static_cast<double>(of_c) / (400 * 16), 0.25, 0.05);
+}
+
 TEST_F(DirectReaderTest, AnswersThePermittedGetsOfAMessageAndPassesTheRestOn) {
   kv::v1::PipelineRequest message;
   message.set_timeout_ms(50);

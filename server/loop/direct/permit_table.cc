@@ -2,10 +2,12 @@
 
 #include "server/loop/direct/permit_table.h"
 
+#include <algorithm>
 #include <cstddef>
 #include <iterator>
 #include <utility>
 
+#include "api/base/random/splitmix64.h"
 #include "kv/format/key.h"
 
 namespace rasputin::server {
@@ -18,10 +20,11 @@ absl::string_view PermitName(absl::string_view collection) {
   return collection.empty() ? "default" : collection;
 }
 
-// Removes one of `parts` even shares from `total`, and returns it.
+// Removes from `total` the share of `reads` among `all` reads, and returns it.
 template <typename Number>
-Number TakeShare(int64_t parts, Number* total) {
-  const Number share = *total / parts;
+Number TakeShare(uint64_t reads, uint64_t all, Number* total) {
+  const auto part = static_cast<int64_t>(reads);
+  const Number share = reads == all ? *total : *total / static_cast<int64_t>(all) * part;
   *total -= share;
   return share;
 }
@@ -80,9 +83,12 @@ void PermitTable::Count(const std::shared_ptr<Entry>& entry, absl::string_view k
   const std::lock_guard<std::mutex> lock(mutex_);
   if (entry->gets.reads == 0 && entry->scans.reads == 0) counted_.push_back(entry);
   Tally& tally = end.has_value() ? entry->scans : entry->gets;
-  // The gaps between samples grow, so that a busy range pays for few of them.
-  const size_t samples = tally.samples.size();
-  if (samples < kSamplesMax && tally.reads >= samples * samples) {
+  // The gaps between samples grow, so that a busy range pays for few of them. Sample i is drawn
+  // from the 2i + 1 reads that follow the first i * i. At fixed places, they would meet the same
+  // keys in each message of a pipeline, which would then look hot.
+  if (tally.samples.size() < kSamplesMax && tally.reads >= tally.next_sample) {
+    const uint64_t next = tally.samples.size() + 1;
+    tally.next_sample = next * next + api::NextSplitMix64(&random_) % (2 * next + 1);
     const uint64_t collection = entry->permit->collection_id;
     range::DirectReadLoad& sample = tally.samples.emplace_back();
     sample.range = entry->permit->range;
@@ -98,14 +104,18 @@ void PermitTable::TakeLoads(std::vector<range::DirectReadLoad>* loads) {
   const std::lock_guard<std::mutex> lock(mutex_);
   for (const std::shared_ptr<Entry>& entry : counted_) {
     for (Tally* tally : {&entry->gets, &entry->scans}) {
-      auto left = static_cast<int64_t>(tally->samples.size());
-      for (range::DirectReadLoad& sample : tally->samples) {
-        sample.reads = TakeShare(left, &tally->reads);
-        sample.answer_bytes = TakeShare(left, &tally->answer_bytes);
-        sample.time = TakeShare(left, &tally->time);
+      // A sample stands for the reads that it was drawn from, and the last one for the rest.
+      const uint64_t count = tally->samples.size();
+      const uint64_t scale = std::max<uint64_t>(1, tally->reads / (kSamplesMax * kSamplesMax));
+      for (uint64_t i = 0; i < count; ++i) {
+        range::DirectReadLoad& sample = tally->samples[i];
+        sample.reads = i + 1 == count ? tally->reads : (2 * i + 1) * scale;
+        sample.answer_bytes = TakeShare(sample.reads, tally->reads, &tally->answer_bytes);
+        sample.time = TakeShare(sample.reads, tally->reads, &tally->time);
+        tally->reads -= sample.reads;
         loads->push_back(std::move(sample));
-        --left;
       }
+      tally->next_sample = 0;
       tally->samples.clear();
     }
   }

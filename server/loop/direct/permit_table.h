@@ -28,6 +28,7 @@ class PermitTable {
     uint64_t answer_bytes = 0;
     consensus::Duration time{};
     std::vector<range::DirectReadLoad> samples;  // They have only their range and keys.
+    uint64_t next_sample = 0;                    // The read after so many is the next sample.
   };
 
  public:
@@ -73,6 +74,7 @@ class PermitTable {
   absl::btree_map<std::string, ByStart> by_collection_;
   absl::btree_map<uint64_t, std::shared_ptr<Entry>> by_keyspace_;
   std::vector<std::shared_ptr<Entry>> counted_;  // These entries have reads.
+  uint64_t random_ = 0;
 };
 
 }  // namespace rasputin::server

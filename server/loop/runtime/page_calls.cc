@@ -8,6 +8,7 @@
 #include "absl/status/status.h"
 #include "api/console/data_question.h"
 #include "api/console/question.h"
+#include "rasputin/admin/v1/admin.pb.h"
 #include "rasputin/keyspace/v1/keyspace.pb.h"
 #include "server/os/clock/clock.h"
 
@@ -43,6 +44,25 @@ std::optional<Rpc> FrontMethodOfPage(const std::string& path) {
     if (path == known) return method;
   }
   return std::nullopt;
+}
+
+// A keyspace may have its own users or certificates, which the console's address cannot check.
+CallResult WithoutKeysOfKeyspace(CallResult result) {
+  admin::v1::DescribeRangeResponse report;
+  if (result.code != absl::StatusCode::kOk) return result;
+  if (!report.ParseFromString(std::string(result.body))) {
+    return PageCallFailure(absl::StatusCode::kInternal,
+                           "The answer cannot be read. Ask another node.");
+  }
+  if (report.range().collection_type() != type::v1::COLLECTION_TYPE_ETCD) return result;
+  for (type::v1::HotKey& hot : *report.mutable_hot_keys()) {
+    hot.clear_collection();
+    hot.clear_key();
+    hot.clear_is_cut();
+    hot.set_withheld(true);
+  }
+  result.body = absl::Cord(report.SerializeAsString());
+  return result;
 }
 
 // Joins the responses of a stream as Console::Done wants them. It deletes itself after Done.
@@ -88,6 +108,10 @@ void PageCalls::Start(const std::string& path, const absl::Cord& request, const 
                                   "This node has too many questions to answer. Ask again."));
   }
   if (*method == Rpc::kKeyspaceDump) return DumpIfOpen(request, finish);
+  if (*method == Rpc::kClusterDescribeRange) {
+    return Enqueue({*method, request,
+                    [finish](const CallResult& result) { finish(WithoutKeysOfKeyspace(result)); }});
+  }
   Enqueue({*method, request, finish});
 }
 

@@ -25,6 +25,8 @@ constexpr uint32_t kRangesListedMax = 1000;
 constexpr size_t kDecisionsListed = 100;
 // The list ends earlier if its keys are long: gRPC clients accept 4 MiB.
 constexpr size_t kRangeBytesMax = 3 << 20;
+// Their hot keys add up to 3 KiB each.
+constexpr size_t kRangesWithHotKeysMax = 100;
 
 double RequestsOf(const RangeActivity& activity) {
   return activity.load().reads_per_second() + activity.load().writes_per_second();
@@ -124,7 +126,26 @@ Task<CallResult> ClusterLoadCalls::ListLoads(OpenCall call, admin::v1::ListLoads
   for (size_t i = 0; i < stores.size(); ++i) listing.Add(stores[i], std::move(loads[i]));
   const size_t limit =
       request.limit() == 0 ? kRangesListed : std::min(request.limit(), kRangesListedMax);
-  co_return OkResult(listing.Finish(limit));
+  admin::v1::ListLoadsResponse response = listing.Finish(limit);
+  co_await AddHotKeys(call.id, &response, call.deadline);
+  co_return OkResult(response);
+}
+
+Task<> ClusterLoadCalls::AddHotKeys(CallId call, admin::v1::ListLoadsResponse* response,
+                                    Instant deadline) {
+  std::vector<RangeActivity*> hot;
+  std::vector<Task<std::vector<type::v1::HotKey>>> questions;
+  for (RangeActivity& range : *response->mutable_ranges()) {
+    if (range.load().hot_share() == 0 || hot.size() == kRangesWithHotKeysMax) continue;
+    hot.push_back(&range);
+    questions.push_back(hot_keys_->Find(call, RangeId(range.load().range_id()),
+                                        StoreId(range.route().leader_store_id()), deadline));
+  }
+  if (hot.empty()) co_return;
+  const auto keys = co_await WhenAll(scheduler_, std::move(questions));
+  for (size_t i = 0; i < hot.size(); ++i) {
+    hot[i]->mutable_hot_keys()->Add(keys[i].begin(), keys[i].end());
+  }
 }
 
 }  // namespace rasputin::server

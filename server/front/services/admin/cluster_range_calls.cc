@@ -24,6 +24,11 @@ Task<CallResult> ClusterRangeCalls::DescribeRange(OpenCall call,
   if (!range.ok()) co_return ToCallResult(range, *router_);
   auto report = co_await leaders_->Find(*range, call.deadline, /*briefly=*/false);
   if (!report.ok()) co_return ToCallResult(report, *router_);
+  if (report->load().hot_share() > 0) {
+    const auto keys = co_await hot_keys_->Find(call.id, RangeId(report->range().range_id()),
+                                               StoreId(report->store_id()), call.deadline);
+    report->mutable_hot_keys()->Add(keys.begin(), keys.end());
+  }
   co_await AddPlacement(&*report, call.deadline);
   co_return OkResult(*report);
 }

@@ -14,6 +14,7 @@
 #include "server/front/range_changes/range_splitter.h"
 #include "server/front/routing/front_part.h"
 #include "server/front/routing/leader_finder.h"
+#include "server/front/services/admin/hot_key_finder.h"
 
 namespace rasputin::server {
 
@@ -21,7 +22,7 @@ class ClusterRangeCalls : public FrontPart {
  public:
   ClusterRangeCalls(PartList* parts, const FrontOptions* options, api::Router* router,
                     Dispatcher* dispatcher, MetaClient* meta, LeaderFinder* leaders,
-                    RangeSplitter* splitter, RangeMerger* merger)
+                    RangeSplitter* splitter, RangeMerger* merger, HotKeyFinder* hot_keys)
       : FrontPart(parts),
         options_(options),
         router_(router),
@@ -29,7 +30,8 @@ class ClusterRangeCalls : public FrontPart {
         meta_(meta),
         leaders_(leaders),
         splitter_(splitter),
-        merger_(merger) {}
+        merger_(merger),
+        hot_keys_(hot_keys) {}
 
   Task<CallResult> DescribeRange(OpenCall call, admin::v1::DescribeRangeRequest request);
   Task<CallResult> SplitRange(OpenCall call, admin::v1::SplitRangeRequest request);
@@ -56,6 +58,7 @@ class ClusterRangeCalls : public FrontPart {
   LeaderFinder* const leaders_;
   RangeSplitter* const splitter_;
   RangeMerger* const merger_;
+  HotKeyFinder* const hot_keys_;
 };
 
 }  // namespace rasputin::server
