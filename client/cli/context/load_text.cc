@@ -9,6 +9,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "api/text/amounts.h"
+#include "client/cli/context/culprit_text.h"
 #include "client/cli/context/records.h"
 
 namespace rasputin::client {
@@ -135,6 +136,7 @@ Columns TopRangeColumns(const admin::v1::RangeActivity& one) {
       .Add("LEADER", "leader_store_id", one.route().leader_store_id())
       .Add("LAST", "last_decision", one.has_last_decision() ? DecisionFields(last).json() : Json(),
            last.at_ms() == 0 ? "-" : KindName(last.kind()) + ", " + OutcomeName(last.outcome()))
+      .Field("hot_keys", ListOf(one.hot_keys(), HotKeyFields).json)
       .Keep({"RANGE", "LEADER", "READS/S", "WRITES/S", "CORES", "SIZE", "AGE", "LAST"});
 }
 
@@ -223,6 +225,8 @@ Columns ReportColumns(const DescribeRangeResponse& report, bool hex, uint64_t no
     thresholds["read_bytes_per_second"] = report.thresholds().read_bytes_per_second();
     thresholds["written_bytes_per_second"] = report.thresholds().written_bytes_per_second();
   }
+  for (const auto& hot : report.hot_keys()) columns.Cell("hot key", HotKeyText(hot, hex));
+  columns.Field("hot_keys", ListOf(report.hot_keys(), HotKeyFields).json);
   for (const Decision& one : report.decisions()) columns.Cell("decided", DecisionText(one, now_ms));
   return columns.Field("decisions", ListOf(report.decisions(), DecisionFields).json);
 }
@@ -267,6 +271,12 @@ std::string ExplainText(const std::string& shown_key, const std::string& collect
     absl::StrAppend(&text, "Load, the mean of 10 s: ", LoadText(report.load()),
                     ".\nAge, since its last split: ", TimeText(report.load().age_seconds()), ".\n");
   }
+  if (!report.hot_keys().empty()) {
+    text += "Hot keys:\n";
+    for (const auto& hot : report.hot_keys())
+      absl::StrAppend(&text, "  ", HotKeyText(hot, hex), "\n");
+    text += HotKeyAdviceText(report.hot_keys(0), range.range_id());
+  }
   if (report.has_thresholds()) {
     absl::StrAppend(&text, "It splits by itself ", ThresholdsText(report.thresholds()), ".\n");
   }
@@ -278,7 +288,8 @@ std::string ExplainText(const std::string& shown_key, const std::string& collect
   return text;
 }
 
-Printout TopOf(const ListLoadsResponse& loads, size_t rows, uint64_t now_ms) {
+Printout TopOf(const ListLoadsResponse& loads, const Printout& callers, size_t rows, bool hex,
+               uint64_t now_ms) {
   double requests = 0;
   for (const auto& one : loads.stores()) requests += one.load().requests_per_second();
   std::vector<Columns> busiest;
@@ -290,7 +301,7 @@ Printout TopOf(const ListLoadsResponse& loads, size_t rows, uint64_t now_ms) {
       absl::StrCat("rasputin: ", Counted(loads.stores_size(), "store"), ", ", RateText(requests),
                    " requests/s\n\n", stores.text, "\n", ranges.text);
   if (loads.ranges().empty()) absl::StrAppend(&text, "all ranges are idle\n");
-  absl::StrAppend(&text, "\nDECISIONS\n");
+  absl::StrAppend(&text, HotKeysText(loads, CulpritRows(rows), hex), callers.text, "\nDECISIONS\n");
   size_t shown = 0;
   for (const Decision& decision : loads.decisions()) {
     if (shown++ == rows) break;
@@ -299,7 +310,9 @@ Printout TopOf(const ListLoadsResponse& loads, size_t rows, uint64_t now_ms) {
   }
   if (shown == 0) absl::StrAppend(&text, "none lately\n");
   const Json decisions = ListOf(loads.decisions(), DecisionFields).json;
-  return {{{"stores", stores.json}, {"ranges", ranges.json}, {"decisions", decisions}}, text};
+  Json json = {{"stores", stores.json}, {"ranges", ranges.json}, {"decisions", decisions}};
+  json.update(callers.json);
+  return {json, text};
 }
 
 }  // namespace rasputin::client

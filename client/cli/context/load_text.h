@@ -31,9 +31,11 @@ std::string ExplainText(const std::string& shown_key, const std::string& collect
 // The lines of `range describe`, and the fields that it has in common with `explain`.
 Columns ReportColumns(const admin::v1::DescribeRangeResponse& report, bool hex, uint64_t now_ms);
 
-// The stores, the busiest ranges and the newest decisions. The text has at most `rows` of the last
-// two.
-Printout TopOf(const admin::v1::ListLoadsResponse& loads, size_t rows, uint64_t now_ms);
+// The stores, the busiest ranges, their hot keys, `callers` (see CallersOf) and the newest
+// decisions. The text has at most `rows` ranges and decisions, and CulpritRows(rows) keys.
+Printout TopOf(const admin::v1::ListLoadsResponse& loads, const Printout& callers, size_t rows,
+               bool hex, uint64_t now_ms);
+inline size_t CulpritRows(size_t rows) { return (rows + 3) / 4; }
 
 }  // namespace rasputin::client
 

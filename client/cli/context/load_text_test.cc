@@ -115,7 +115,7 @@ TEST(LoadText, ShowsStoresRangesAndDecisionsAtATime) {
   }
   *loads.mutable_ranges(0)->mutable_last_decision() = Split(type::v1::DECISION_OUTCOME_BEGUN, "r");
   *loads.add_decisions() = Split(type::v1::DECISION_OUTCOME_BEGUN, "r");
-  const Printout top = TopOf(loads, 2, 101'000);
+  const Printout top = TopOf(loads, {Json::object(), ""}, 2, false, 101'000);
   EXPECT_EQ(top.text,
             "rasputin: 2 stores, 1,500 requests/s\n\n"
             "STORE  REACHABLE  LEADERS  REPLICAS  REQUESTS/S  CORES  DISK\n"

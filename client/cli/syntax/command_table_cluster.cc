@@ -108,17 +108,19 @@ std::vector<CommandRow> LoadCommands() {
        {{"port", "PORT", "0", "Listens at this port of 127.0.0.1; 0: at any free one."}}},
       {"top",
        "",
-       "Shows the busiest ranges, the stores and the newest decisions, again each second on a "
-       "terminal, otherwise once. With --heatmap it draws the load of all keys over time instead.",
+       "Shows the busiest ranges, keys and clients, the stores, and the newest slow calls and "
+       "decisions. On a terminal it does so each second. With --heatmap it draws the load of all "
+       "keys over time instead.",
        {{"once", "", "", "Shows them once, on a terminal too."},
         {"rows", "COUNT", "20",
-         "At most this many ranges and decisions, up to 1000. A heat map has at most 128."},
+         "At most this many ranges and decisions, up to 1000, and a quarter as many keys, clients "
+         "and slow calls. A heat map has at most 128."},
         {"heatmap", "", "", "Draws a heat map. Set NO_COLOR for one without colours."},
         {"span", "TIME", "15m", "Heat map: how far it looks back, from 10s to 7d."},
         {"measure", "NAME", "requests",
          "Heat map: requests, reads, writes, read-bytes or written-bytes."},
         {"collection", "NAME", "", "Heat map: only this collection."},
-        {"hex", "", "", "Heat map: keys are shown in hexadecimal."}}},
+        {"hex", "", "", "Keys are shown in hexadecimal."}}},
   };
 }
 

@@ -1,6 +1,6 @@
 // The commands `top` and `explain`.
 //
-// They say what ranges have to do, and why they are as they are.
+// They say what ranges have to do, who causes that, and why they are as they are.
 
 #include <chrono>
 #include <string>
@@ -9,6 +9,7 @@
 #include "absl/status/statusor.h"
 #include "client/admin.h"
 #include "client/cli/commands/commands.h"
+#include "client/cli/context/culprit_text.h"
 #include "client/cli/context/exit_code.h"
 #include "client/cli/context/load_text.h"
 #include "client/cli/context/placement_labels.h"
@@ -46,7 +47,7 @@ int Explain(const Context& context) {
 
 int Top(const Context& context) {
   if (context.line.Has("heatmap")) return TopHeatMap(context);
-  for (const char* flag : {"span", "measure", "collection", "hex"}) {
+  for (const char* flag : {"span", "measure", "collection"}) {
     if (!context.line.Has(flag)) continue;
     return context.FailUsage(
         absl::InvalidArgumentError(std::string("add --heatmap, or leave out --") + flag));
@@ -58,7 +59,8 @@ int Top(const Context& context) {
   while (true) {
     const auto loads = admin.ListLoads(static_cast<uint32_t>(*rows));
     if (!loads.ok()) return context.Fail(loads.status(), false);
-    const Printout top = TopOf(*loads, *rows, Context::NowMs());
+    const Printout callers = CallersOf(admin.GetOverview(), CulpritRows(*rows), context.hex());
+    const Printout top = TopOf(*loads, callers, *rows, context.hex(), Context::NowMs());
     if (live) *context.streams.raw_out << kClearScreen;
     context.Write(top.json, top.text);
     if (!live || !context.streams.out->good()) return kDone;
