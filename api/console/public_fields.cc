@@ -48,7 +48,7 @@ void AllowSharedTypes(FieldSet* fields) {
       "peak_read_bytes_per_second peak_written_bytes_per_second peak_cpu_cores store_share "
       "turn_cores hot_share size_unknown",
       fields);
-  Allow<HotKey>("share write_share is_item", fields);
+  Allow<HotKey>("share write_share is_item partition", fields);
   Allow<OperationLoad>("operation latency_us size_bytes", fields);
   Allow<Histogram>("buckets", fields);
   Allow<HistogramBucket>("bucket count", fields);
