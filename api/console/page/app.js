@@ -5,20 +5,24 @@
 import {showCalls} from './calls.js';
 import {Cluster} from './cluster.js';
 import {showData} from './data.js';
-import {byId, html, quiet, show} from './dom.js';
-import {Feed, readCollections, takeSecret} from './feed.js';
+import {byId, html, quiet, select, show} from './dom.js';
+import {Feed, isGone, readCollections} from './feed.js';
 import {Heat} from './heat.js';
 import {HeatPicture} from './heat_picture.js';
-import {rangeDetails} from './range.js';
+import {showHotKeys} from './hot_keys.js';
+import {addressOf, choose, go, here, isRelayed, onMove, readAddress} from './place.js';
+import {goneRange, rangeDetails} from './range.js';
+import {listedCollection, showRanges} from './ranges.js';
 import {showSummary} from './summary.js';
 import {clientsTable, collectionsTable, decisionList, storesTable, waitsTable} from './tables.js';
-import {count} from './text.js';
 
 const PAUSE_MS = 4000;
 const MAP_PAUSE_MS = 5000;
 const LONG_MAP_PAUSE_MS = 10000;
 const MAP_ROWS = 24;
 const MAP_COLUMNS = 120;
+// These lists have fixed options. Each stands for a choice of the place.
+const FIXED_CHOICES = {measure: 'measure', span: 'span', 'calls-span': 'span', order: 'order'};
 
 const feeds = {
   overview: new Feed(showAll),
@@ -26,11 +30,13 @@ const feeds = {
   collections: new Feed(showAll, readCollections),
   heat: new Feed(showAll),
   range: new Feed(showAll),
+  ranges: new Feed(showAll),
+  loads: new Feed(showAll),
   calls: new Feed(showAll),
 };
 const dialog = byId('range-dialog');
-// `ranges` is the number of ranges in the row that was clicked.
-let selected = {id: '', ranges: 1};
+// The map marks the range that was opened last.
+let selectedId = '';
 let heat = null;
 let picture = null;
 let frame = 0;
@@ -52,9 +58,9 @@ function showMap(cluster) {
   }
   show('story', feed.stale ? html('p', html('b', 'This map is old. '), feed.error) : heat.story());
   // The style sheet decides how wide the drawing is, which shows only once there is one.
-  if (!byId('plot')) show('heat', new HeatPicture(heat, 0).draw(selected.id));
+  if (!byId('plot')) show('heat', new HeatPicture(heat, 0).draw(selectedId));
   picture = new HeatPicture(heat, byId('plot').clientWidth);
-  show('heat', picture.draw(selected.id));
+  show('heat', picture.draw(selectedId));
   show('heat-table', byId('figures').open && heat.table());
 }
 
@@ -64,7 +70,7 @@ function showTables(cluster) {
     collections: () => collectionsTable(cluster, feeds.collections),
     clients: () => clientsTable(cluster),
     waits: () => waitsTable(cluster),
-    decisions: () => decisionList(cluster.overview.decisions, cluster.nowMs, true),
+    decisions: () => decisionList(cluster, cluster.overview.decisions),
   };
   for (const [id, content] of Object.entries(parts)) {
     byId(id).className = feeds.overview.stale ? 'stale' : '';
@@ -72,22 +78,22 @@ function showTables(cluster) {
   }
 }
 
+const mappedCollection = () => (here().page === 'cluster' && here().collection) || '0';
+
 function showChoices(cluster) {
-  const chosen = byId('collection').value;
-  const ids = new Set(['0', ...cluster.collections.map((one) => one.id), chosen]);
-  show('collection', [...ids].map((id) => html('option', {value: id, 'data-key': id},
-      id === '0' ? 'all collections' : cluster.nameOf(id))));
+  const ids = new Set(['0', ...cluster.collections.map((one) => one.id), mappedCollection()]);
+  select('collection', [...ids].map(
+      (id) => [id, id === '0' ? 'all collections' : cluster.nameOf(id)]), mappedCollection());
 }
 
 function showRange(cluster) {
   if (!dialog.open) return;
   const feed = feeds.range;
-  show('range-title', `Range ${selected.id}`);
-  show('range',
-       selected.ranges > 1 &&
-           quiet(`The row stands for ${count(selected.ranges, 'range')}. This is the first.`),
-       feed.stale && html('p.notice', html('b', 'These details are old. '), feed.error),
-       feed.data ? rangeDetails(cluster, feed.data) : pending(feed));
+  show('range-title', `Range ${selectedId}`);
+  show('range', isGone(feed, feeds) ? goneRange(cluster, selectedId, feeds.heat.data?.events) : [
+    feed.stale && html('p.notice', html('b', 'These details are old. '), feed.error),
+    feed.data ? rangeDetails(cluster, feed.data) : pending(feed),
+  ]);
 }
 
 // Answers that come together are shown together. A fault in one part leaves the others working.
@@ -96,8 +102,8 @@ function showAll() {
   frame = requestAnimationFrame(() => {
     frame = 0;
     const cluster = new Cluster(feeds);
-    for (const part of [showSummary, showChoices, showMap, showTables, showRange, showCalls,
-                        showData]) {
+    for (const part of [showSummary, showChoices, showMap, showHotKeys, showTables, showRange,
+                        showRanges, showCalls, showData]) {
       try {
         part(cluster, feeds);
       } catch (error) {
@@ -114,40 +120,56 @@ function followMap() {
     columns: MAP_COLUMNS,
     rows: MAP_ROWS,
     measure: `HEAT_MEASURE_${byId('measure').value}`,
-    collection_id: byId('collection').value,
+    collection_id: mappedCollection(),
   });
   feeds.heat.follow(`heat?${query}`, seconds < 3600 ? MAP_PAUSE_MS : LONG_MAP_PAUSE_MS);
-  showAll();
 }
 
 // The figures of calls come with the map, whose rows this page does not need.
 function followCalls() {
   const query = new URLSearchParams(
       {span_seconds: byId('calls-span').value, columns: MAP_COLUMNS, rows: 1});
-  feeds.calls.follow(byId('calls-page').hidden ? '' : `heat?${query}`, MAP_PAUSE_MS);
-  showAll();
+  feeds.calls.follow(here().page === 'calls' ? `heat?${query}` : '', MAP_PAUSE_MS);
 }
 
-function openPage() {
-  const page = ['#calls', '#data'].includes(location.hash) ? location.hash : '#cluster';
-  takeSecret(page);
-  byId('parts').hidden = page !== '#cluster';
-  byId('calls-page').hidden = page !== '#calls';
-  byId('data-page').hidden = page !== '#data';
-  for (const link of document.querySelectorAll('nav a')) {
-    link.ariaCurrent = link.hash === page ? 'page' : null;
+function followRanges() {
+  const {page, from = '', range} = here();
+  const query = new URLSearchParams({collection_id: listedCollection(), from_range_id: from});
+  feeds.ranges.follow(page === 'ranges' ? `ranges?${query}` : '', PAUSE_MS);
+  feeds.loads.follow(page === 'cluster' ? 'loads' : '', PAUSE_MS);
+  feeds.range.follow(range ? `range?${new URLSearchParams({range_id: range})}` : '', PAUSE_MS);
+}
+
+// An address may hold anything, so a list falls back on its default.
+function openPlace() {
+  const {page, range} = here();
+  for (const [id, name] of Object.entries(FIXED_CHOICES)) {
+    const options = [...byId(id).options];
+    (options.find((one) => one.value === here()[name]) ??
+        options.find((one) => one.defaultSelected) ?? options[0]).selected = true;
   }
-  followCalls();
-}
-
-function openRange(id, ranges = 1) {
-  if (id === '0') return;
-  selected = {id, ranges};
-  feeds.range.follow(`range?${new URLSearchParams({range_id: id})}`, PAUSE_MS);
+  byId('parts').hidden = page !== 'cluster';
+  for (const name of ['ranges', 'calls', 'data']) byId(`${name}-page`).hidden = page !== name;
+  for (const link of document.querySelectorAll('nav a')) {
+    link.ariaCurrent = link.hash === `#${page}` ? 'page' : null;
+  }
+  byId('pages').hidden = isRelayed() || location.pathname !== '/';
   byId('tooltip').hidden = true;
-  if (!dialog.open) dialog.showModal();
+  followMap();
+  followCalls();
+  followRanges();
+  selectedId = range || selectedId;
+  if (!range) dialog.close();
+  else if (!dialog.open) dialog.showModal();
   showRange(new Cluster(feeds));
   showAll();
+}
+
+// A row that stands for several ranges leads to their list.
+function openRow({range_id: id, ranges, collection_id: collection}) {
+  if (id === '0') return;
+  if (ranges > 1) go(addressOf({page: 'ranges', collection, from: id}));
+  else choose({range: id});
 }
 
 // Only pages from the loopback or with TLS get the clipboard. Others copy a selection.
@@ -188,8 +210,9 @@ function showTooltip(event) {
 function onClick(event) {
   const button = event.target.closest('button');
   const row = pointOnMap(event)?.row ?? heat?.rows[button?.dataset.row];
-  if (row) openRange(row.range_id, row.ranges);
-  else if (button?.dataset.range) openRange(button.dataset.range);
+  if (row) openRow(row);
+  else if (button?.dataset.range) choose({range: button.dataset.range});
+  else if (button?.dataset.go) go(button.dataset.go);
   else if (button?.hasAttribute('data-copy')) copy(button);
   else if (button?.id === 'close') dialog.close();
   else if (event.target === dialog && event.offsetX < 0) dialog.close();
@@ -199,20 +222,19 @@ document.addEventListener('click', onClick);
 document.addEventListener('visibilitychange', showAll);
 byId('heat').addEventListener('pointermove', showTooltip);
 byId('heat').addEventListener('pointerleave', () => byId('tooltip').hidden = true);
-byId('choices').addEventListener('change', followMap);
+for (const [id, name] of Object.entries({...FIXED_CHOICES, collection: 'collection'})) {
+  byId(id).addEventListener('change', () => choose({[name]: byId(id).value}));
+}
+byId('ranges-collection').addEventListener(
+    'change', (event) => go(addressOf({page: 'ranges', collection: event.target.value})));
 byId('figures').addEventListener('toggle', showAll);
 dialog.addEventListener('close', () => {
-  if (!dialog.open) feeds.range.follow('');
+  if (!dialog.open && here().range) choose({range: undefined});
 });
-byId('calls-span').addEventListener('change', followCalls);
-addEventListener('hashchange', openPage);
 addEventListener('resize', showAll);
 // A node that hangs causes no event, so the page must notice by itself that its data grows old.
 setInterval(() => Object.values(feeds).some((feed) => feed.stale) && showAll(), 1000);
 
-// `rasputin console` serves the page below a secret path, and has no other pages.
-byId('pages').hidden = location.pathname !== '/';
-
-openPage();
+onMove(openPlace);
+readAddress();
 for (const name of ['overview', 'problems', 'collections']) feeds[name].follow(name, PAUSE_MS);
-followMap();

@@ -1,6 +1,8 @@
-// Draws the page of calls: rate, latency and errors over time, and the slowest calls.
+// Draws the page of calls: rate, latency and errors over time, and the slow calls.
 
-import {html, pill, quiet, show, svg, table} from './dom.js';
+import {html, pill, quiet, rangeLink, show, svg, table} from './dom.js';
+import {keyName} from './hot_keys.js';
+import {here} from './place.js';
 import {clock, duration, latency, moment, named, rate} from './text.js';
 
 const HEIGHT = 100;
@@ -14,6 +16,16 @@ const CHARTS = [
   ['Median latency (p50)', latencyOf('p50_us'), latency],
   ['Latency of the slowest 1% (p99)', latencyOf('p99_us'), latency],
 ];
+
+const PHASES = {
+  CALL_PHASE_LIMIT: 'its user’s limit',
+  CALL_PHASE_ROUTING: 'routing',
+  CALL_PHASE_ADMISSION: 'admission',
+  CALL_PHASE_LOCKS: 'locks',
+  CALL_PHASE_REPLICATION: 'replication',
+  CALL_PHASE_APPLYING: 'applying',
+  CALL_PHASE_OTHER: 'other',
+};
 
 // Returns the least of 1, 2, 5, 10, 20 and so on that is not below the value.
 function roundUp(value) {
@@ -60,17 +72,45 @@ function charts(answer) {
   ];
 }
 
-function slowest(calls = []) {
-  if (calls.length === 0) return quiet('No call was recorded.');
-  return table('Table of the slowest calls', ['Method', 'Outcome', 'At', 'When', '#Took'],
-      calls.map((one) => [[one.store_id, one.at_ms, one.method], html('code', one.method),
-        pill(one.code === 'OK' ? 'good' : 'bad', one.code), `store ${one.store_id}`,
-        moment(one.at_ms), latency(Number(one.duration_us))]));
+const identity = (call) => [call.store_id, call.method, call.duration_us].join();
+
+function slowRow(cluster, one) {
+  const {phases = [], range_id: rangeId = '0', collection_id: collectionId = '0'} = one;
+  const phase = (name) => PHASES[name] ?? 'other';
+  return [
+    identity(one),
+    [html('code', one.method), html('small', `${moment(one.at_ms)} at store ${one.store_id}`)],
+    latency(Number(one.duration_us)),
+    phases.map((part, at) => html(at === 0 ? 'p' : 'small',
+                                  `${phase(part.phase)} ${latency(Number(part.duration_us))}`)),
+    [pill(one.code === 'OK' ? 'good' : 'bad', one.code),
+     one.stuck_in in PHASES && html('small', `stuck in ${phase(one.stuck_in)}`)],
+    [(one.key !== undefined || one.key_withheld) &&
+         keyName(one.key, one.key_is_cut, one.key_withheld),
+     rangeId !== '0' && html('small', collectionId !== '0' && `${cluster.nameOf(collectionId)}, `,
+                             rangeLink(rangeId))],
+    [one.tag && html('code', one.tag), one.user && html('small', `as ${one.user}`),
+     one.traceparent && html('small', html('code.trace', one.traceparent))],
+  ];
 }
 
-export function showCalls(_, {calls: feed}) {
-  const pending = quiet(feed.error || 'Asking the node…');
+// Only the newest calls come with their keys, so the slowest borrow theirs from those.
+function slowCalls(cluster, answer) {
+  const newest = cluster.overview?.slow_calls ?? [];
+  const calls = here().order !== 'slowest' ? newest : answer.slowest_calls.map(
+      (one) => newest.find((other) => identity(other) === identity(one)) ?? one);
+  return [
+    calls.length === 0 ? quiet('No slow call is known.') :
+        table('Table of slow calls', ['Call', '#Took', 'Waited for', 'Outcome', 'Key', 'Client'],
+              calls.map((one) => slowRow(cluster, one))),
+    html('small', 'A call is slow after 500 ms. A store keeps its last 256 until its node stops.'),
+  ];
+}
+
+export function showCalls(cluster, {calls: feed, overview}) {
+  const pending = ({error}) => quiet(error || 'Asking the node…');
   show('charts', feed.stale && html('p', html('b', 'These charts are old. '), feed.error),
-       feed.data ? charts(feed.data) : pending);
-  show('slowest', feed.data && slowest(feed.data.slowest_calls));
+       feed.data ? charts(feed.data) : pending(feed));
+  const source = here().order === 'slowest' ? feed : overview;
+  show('slowest', source.data ? slowCalls(cluster, feed.data) : pending(source));
 }

@@ -15,6 +15,19 @@ const TYPES = {
 
 export const requestsOf = (load) => load ? load.reads_per_second + load.writes_per_second : 0;
 
+// The names of all collections that this page has seen, by their ids.
+const formerNames = new Map();
+
+// A full key begins with 8 bytes for its collection. One in another collection is an open bound.
+function userKey(fullKey, collectionId) {
+  const bytes = atob(fullKey ?? '');
+  const id = [...bytes.slice(0, 8)].reduce((n, byte) => 256n * n + BigInt(byte.charCodeAt(0)), 0n);
+  return String(id) === collectionId ? bytes.slice(8) : '';
+}
+
+export const boundsOf = (range) =>
+  [range.start_key, range.end_key].map((key) => userKey(key, range.collection_id));
+
 // The beginning of something that has ended would only repeat its reason.
 export function withoutEndedBeginnings(decisions) {
   return decisions.filter((one) => !/BEGUN/.test(one.outcome) || !decisions.some((end) =>
@@ -24,6 +37,7 @@ export function withoutEndedBeginnings(decisions) {
 
 export class Cluster {
   #byId;
+  #uses;
 
   constructor(feeds) {
     this.overview = feeds.overview.data;
@@ -34,6 +48,8 @@ export class Cluster {
     this.nowMs = Date.now() +
         (this.overview ? this.overview.now_ms - feeds.overview.receivedMs : 0);
     this.#byId = new Map(this.collections.map((one) => [one.id, one]));
+    this.#uses = new Map(this.overview?.collections.map((one) => [one.collection_id, one]));
+    for (const {id, name} of this.collections) formerNames.set(id, name);
   }
 
   get silentStoreIds() {
@@ -49,8 +65,15 @@ export class Cluster {
     return this.collection(id)?.type === 'COLLECTION_TYPE_CLIENT_LEASES';
   }
 
+  isDropped(id) {
+    return !this.collection(id) && this.#uses.get(id)?.dropped;
+  }
+
   nameOf(id) {
-    return id === META_COLLECTION ? 'directory' : this.collection(id)?.name || `collection ${id}`;
+    if (id === META_COLLECTION) return 'directory';
+    const name = formerNames.get(id) || `collection ${id}`;
+    const mergedAway = formerNames.has(id) && !this.collection(id) && !this.#uses.has(id);
+    return mergedAway || this.isDropped(id) ? `${name} (dropped)` : name;
   }
 
   typeOf(id) {

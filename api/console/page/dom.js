@@ -8,13 +8,16 @@ const SVG = 'http://www.w3.org/2000/svg';
 
 export const byId = (id) => document.getElementById(id);
 
+// Returns a text that is not escaped. The caller has removed what would disturb the page.
+export function verbatim(content) {
+  const text = document.createTextNode('');
+  text.textContent = content;
+  return text;
+}
+
 function nodes(children) {
-  return children.flat(Infinity).filter((child) => child || child === 0).map((child) => {
-    if (child instanceof Node) return child;
-    const text = document.createTextNode('');
-    text.textContent = printable(String(child));
-    return text;
-  });
+  return children.flat(Infinity).filter((child) => child || child === 0).map(
+      (child) => child instanceof Node ? child : verbatim(printable(String(child))));
 }
 
 function build(create, name, children) {
@@ -74,11 +77,21 @@ function patchChildren(parent, children) {
 }
 
 // Gives an element new content. Nodes are kept where their tag and `data-key` stay the same, so
-// that focus, selected text and the place of scrolling outlast an update.
+// that focus, selected text and the place of scrolling outlast an update. If the focused node goes,
+// the element takes the focus, so the keyboard does not begin again at the top of the page.
 export function show(id, ...children) {
-  const focused = document.activeElement;
-  patchChildren(byId(id), nodes(children));
-  if (focused !== document.activeElement) focused?.focus({preventScroll: true});
+  const [element, focused] = [byId(id), document.activeElement];
+  patchChildren(element, nodes(children));
+  if (focused === document.activeElement) return;
+  if (!focused.isConnected) element.tabIndex = -1;
+  (focused.isConnected ? focused : element).focus({preventScroll: true});
+}
+
+// Fills a list of choices. Each option is a value and its text, or false.
+export function select(id, options, chosen) {
+  show(id, options.filter(Boolean).map(
+      ([value, text]) => html('option', {value, 'data-key': value}, text)));
+  if (byId(id).value !== chosen) byId(id).value = chosen;
 }
 
 export const quiet = (...children) => html('p.quiet', children);
@@ -94,13 +107,15 @@ export function rangeLink(id, text = `range ${id}`) {
 }
 
 // A heading that begins with "#" belongs to a column of figures. A row is [key, cell, ...]. If it
-// has too few cells, its last one fills the rest.
+// has too few cells, its last one fills the rest. A narrow window shows `data-label` in each cell
+// instead of the headings.
 export function table(label, headings, rows) {
   const kind = (index) => headings[index].startsWith('#') ? '.figure' : '';
   const cell = (content, index, cells) => {
     if (index === 0) return html('th', {scope: 'row'}, content);
     return index === cells.length - 1 && cells.length < headings.length ?
-        html('td', {colspan: headings.length - index}, content) : html(`td${kind(index)}`, content);
+        html('td', {colspan: headings.length - index}, content) :
+        html(`td${kind(index)}`, {'data-label': headings[index].replace('#', '')}, content);
   };
   return html('div.scroll', {role: 'group', 'aria-label': label, tabindex: 0}, html('table',
       html('thead', html('tr', headings.map(

@@ -2,22 +2,22 @@
 //
 // A feed has at most one request under way, and begins none while the tab is hidden.
 
+import {secret} from './place.js';
+
 const PATIENCE_MS = 15000;
 // An answer is stale when the next one is so much overdue.
 const OVERDUE_MS = 8000;
+const RETRY_MS = 2000;
 
-let secret = history.state ?? '';
-
-// Moves a secret from the address bar into state that outlasts a reload.
-export function takeSecret(page) {
-  secret = /^#secret=(\w+)/.exec(location.hash)?.[1] ?? secret;
-  history.replaceState(secret, '', page);
-}
+// With this pause, a feed asks only until it has an answer or a refusal.
+export const ONCE = Infinity;
 
 export class Feed {
   data = null;
   // A sentence if the last request failed.
   error = '';
+  // This is the HTTP status of that failure, or 0.
+  status = 0;
   // The last request got no answer at all.
   silent = false;
   keysHidden = false;
@@ -44,19 +44,25 @@ export class Feed {
     return this.data !== null && (this.error !== '' || Date.now() > dueMs + OVERDUE_MS);
   }
 
-  // Forgets the answer to the former path. An empty path stops the feed.
+  get triesAgain() {
+    return this.error !== '' && (this.#pauseMs !== ONCE || this.status < 400 || this.status >= 500);
+  }
+
+  // Forgets the answer to the former path, if that was another. An empty path stops the feed.
   follow(path, pauseMs) {
+    if (path === this.#path) return;
     this.#request?.abort();
     this.#request = null;
     this.#path = path;
     this.#pauseMs = pauseMs;
-    Object.assign(this, {data: null, error: '', silent: false});
+    Object.assign(this, {data: null, error: '', status: 0, silent: false});
     this.#ask();
   }
 
   async #ask() {
     clearTimeout(this.#timer);
     if (this.#request !== null || this.#path === '' || document.hidden) return;
+    if (this.#pauseMs === ONCE && this.data !== null) return;
     const request = new AbortController();
     this.#request = request;
     const deadline = setTimeout(() => request.abort(), PATIENCE_MS);
@@ -64,11 +70,18 @@ export class Feed {
     clearTimeout(deadline);
     if (this.#request !== request) return;
     this.#request = null;
-    Object.assign(this, {error: '', silent: false}, outcome);
-    this.#timer = setTimeout(() => this.#ask(), this.#pauseMs * this.pages);
+    Object.assign(this, {error: '', status: 0, silent: false}, outcome);
+    if (this.#pauseMs !== ONCE) {
+      this.#timer = setTimeout(() => this.#ask(), this.#pauseMs * this.pages);
+    } else if (this.triesAgain) {
+      this.#timer = setTimeout(() => this.#ask(), RETRY_MS);
+    }
     this.#onChange();
   }
 }
+
+// Without its secret, `rasputin console` finds no path at all, which says nothing about a range.
+export const isGone = (feed, {overview}) => feed.status === 404 && overview.status !== 404;
 
 // Joins all pages. It stops at one that brings no later collection.
 export async function readCollections(path, signal) {
@@ -89,7 +102,7 @@ export async function readCollections(path, signal) {
 export async function read(path, signal) {
   let response;
   try {
-    const headers = {'Rasputin-Console': secret};
+    const headers = {'Rasputin-Console': secret()};
     response = await fetch(`console/${path}`, {signal, cache: 'no-store', headers});
     const body = await response.json();
     if (response.ok) {
@@ -97,7 +110,7 @@ export async function read(path, signal) {
       const shortened = response.headers.has('Rasputin-Shortened');
       return {data: body, keysHidden, shortened, receivedMs: Date.now()};
     }
-    if (body.error) return {error: body.error};
+    if (body.error) return {error: body.error, status: response.status};
   } catch {
     if (!response) return {error: 'The node does not answer.', silent: true};
   }

@@ -1,8 +1,11 @@
 // Describes a range as `rasputin explain` does, and offers commands.
 
+import {boundsOf} from './cluster.js';
 import {command, html, quiet, rangeLink} from './dom.js';
+import {hotKeyAdvice, hotKeyName} from './hot_keys.js';
+import {goButton} from './paging.js';
 import {decisionList} from './tables.js';
-import {capital, count, duration, isPlainWord, keyOperands, named, number, rate, size}
+import {ago, capital, count, duration, isPlainWord, keyOperands, named, number, percent, rate, size}
   from './text.js';
 
 const LISTINGS = {
@@ -11,24 +14,23 @@ const LISTINGS = {
   COLLECTION_TYPE_TIMESERIES: 'metrics series',
 };
 
-// A full key begins with 8 bytes for its collection. One in another collection is an open bound.
-function userKey(fullKey, collectionId) {
-  const bytes = atob(fullKey ?? '');
-  const id = [...bytes.slice(0, 8)].reduce((n, byte) => 256n * n + BigInt(byte.charCodeAt(0)), 0n);
-  return String(id) === collectionId ? bytes.slice(8) : '';
-}
-
-function keys(cluster, id, start, end) {
+export function keysOf(cluster, id, start, end) {
   if (cluster.keysHidden) return 'They are hidden.';
   const bound = (key, open) => key ? html('code', cluster.boundText(id, key)) : open;
   if (!start && !end) return `All ${cluster.typeOf(id).items}.`;
   return ['From ', bound(start, 'the first'), ' up to ', bound(end, 'the last'), '.'];
 }
 
-function leader(report) {
+function leader(cluster, report) {
   if (report.serving) {
     return `Store ${report.store_id} leads, with a lease for ` +
         `${number(1000 * parseFloat(report.lease_left ?? 0))} ms more, in term ${report.term}.`;
+  }
+  const voters = report.range.replicas.filter((one) => one.role !== 'REPLICA_ROLE_LEARNER');
+  const missing = cluster.silentStoreIds.filter((id) => voters.some((one) => one.store_id === id));
+  if (2 * missing.length >= voters.length) {
+    return `No majority answers: ${named('store', missing)} ${missing.length > 1 ? 'are' : 'is'} ` +
+        'missing.';
   }
   return report.leader_store_id === '0' ?
       'No leader is known: a majority of these stores must be up.' :
@@ -62,16 +64,20 @@ function facts(cluster, report, start, end) {
       (one.role === 'REPLICA_ROLE_LEARNER' ? ' (does not vote)' : ''));
   return {
     'Collection': [cluster.nameOf(id), cluster.typeOf(id).name && ` (${cluster.typeOf(id).name})`],
-    'Keys': keys(cluster, id, start, end),
+    'Keys': keysOf(cluster, id, start, end),
     'Replicas': `${capital(named('store', stores))}, in generation ${range.generation}.`,
-    'Leader': leader(report),
+    'Leader': leader(cluster, report),
     'Under way': change(range),
-    'Size': `About ${size(report.approximate_bytes)}.`,
+    'Size': load ? `About ${size(report.approximate_bytes)}.` :
+                   'It is not known, because only a leader measures it.',
     'Load': load &&
         `${rate(load.reads_per_second)} reads/s (${size(load.read_bytes_per_second)}/s), ` +
         `${rate(load.writes_per_second)} writes/s (${size(load.written_bytes_per_second)}/s) and ` +
         `${load.cpu_cores.toFixed(3)} cores. At most ${rate(load.peak_requests_per_second)} ` +
         `requests/s in the last ${duration(1000 * load.observed_seconds)}.`,
+    'Hot keys': report.hot_keys?.length > 0 && report.hot_keys.map((one) => html('p',
+        hotKeyName(one), ` has ${percent(one.share)} of the requests, and ` +
+        `${percent(one.write_share)} of those write. `, hotKeyAdvice(one))),
     'Age': load && `${duration(1000 * load.age_seconds)} since its last split.`,
     // The upper 48 bits of a version are milliseconds.
     'Locks': report.locks > 0 && `${number(report.locks)}, the oldest for ` +
@@ -112,15 +118,28 @@ function commands(cluster, report, start, end) {
   ];
 }
 
+// The id of a range is never used again, so a range that the cluster does not know was absorbed or
+// has never existed. `events` are those of the heat map.
+export function goneRange(cluster, id, events = []) {
+  const merge = events.find((one) => /MERGE/.test(one.kind) && one.other_range_id === id);
+  return [
+    html('p', html('b', `Range ${id} no longer exists. `), merge ?
+        ['Its neighbour, ', rangeLink(merge.range_id),
+         `, absorbed it ${ago(merge.at_ms, cluster.nowMs)}, and now has its keys.`] :
+        'If the number is right, a neighbour has absorbed it, and now has its keys.'),
+    html('p', goButton('button.link', 'ranges', 'List the present ranges', {page: 'ranges'})),
+  ];
+}
+
 export function rangeDetails(cluster, report) {
   const {range} = report;
-  const [start, end] = [range.start_key, range.end_key].map(
-      (key) => userKey(key, range.collection_id));
+  const [start, end] = boundsOf(range);
   return [
     html('dl', Object.entries(facts(cluster, report, start, end)).filter(([, fact]) => fact).map(
         ([name, fact]) => html('div', {'data-key': name}, html('dt', name), html('dd', fact)))),
     html('h3', 'Decisions'),
-    html('div', {'data-key': 'decisions'}, decisionList(report.decisions, cluster.nowMs, false)),
+    html('div', {'data-key': 'decisions'},
+         decisionList(cluster, report.decisions, report.store_id)),
     html('h3', 'Commands'),
     html('div', {'data-key': 'commands'}, commands(cluster, report, start, end)),
   ];

@@ -148,7 +148,8 @@ function notices(cluster, feeds) {
         command('rasputin cluster init')),
     cluster.keysHidden && notice('hidden', html('p', html('b', 'Keys and names are hidden, '),
         'because this address has no valid secret. Open the one that ./run.sh or ' +
-        'rasputind --dev has printed, or get one with:'), command('rasputin console')),
+        'rasputind --dev has printed, in this tab to stay at this place. Or get one with:'),
+        command('rasputin console')),
     Object.values(feeds).some((feed) => feed.data && feed.shortened) && notice('shortened',
         'The cluster has more to tell than fits into one answer, so some details are left out.'),
   ];

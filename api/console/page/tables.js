@@ -2,12 +2,17 @@
 
 import {META_COLLECTION, requestsOf, withoutEndedBeginnings} from './cluster.js';
 import {html, pill, quiet, rangeLink, table} from './dom.js';
+import {goButton} from './paging.js';
 import {storeState} from './summary.js';
-import {ago, capital, count, duration, number, rate, size, sum} from './text.js';
+import {ago, capital, count, duration, named, number, rate, size, sum} from './text.js';
 
 const ROWS_MAX = 100;
 // Further waits and decisions are folded away.
 const LINES_SHOWN = 8;
+// A store that has run for longer has lost no decision that is still of interest.
+const RECENT_START_SECONDS = 86400;
+// A row of clients names this many addresses and libraries.
+const NAMES_SHOWN = 3;
 // Shorter waits are part of ordinary work.
 const HELD_UP_MS = 1000;
 // See api/nodes/node_of_store.h.
@@ -36,6 +41,13 @@ const OUTCOMES = {
 
 const small = (text) => text && html('small', text);
 const labels = (map) => Object.entries(map ?? {}).map((pair) => pair.join('=')).sort().join(', ');
+
+function few(all) {
+  const names = [...new Set(all)].filter(Boolean);
+  const more = names.length - NAMES_SHOWN;
+  return names.slice(0, NAMES_SHOWN).join(', ') + (more > 0 ? ` and ${number(more)} more` : '');
+}
+
 const rest = (all, noun) =>
   all.length > ROWS_MAX && quiet(`The table leaves out ${count(all.length - ROWS_MAX, noun)}.`);
 
@@ -130,9 +142,28 @@ function collectionState(one) {
   return one.ready ? one.over_quota && 'over its quota' : 'being created';
 }
 
+function sizeOfCollection({size_bytes: bytes, unsized_ranges: unsized}) {
+  if (!(unsized > 0)) return size(bytes);
+  return bytes === '0' ? 'not known' : `at least ${size(bytes)}`;
+}
+
+// Says what the table lacks.
+function collectionNotes(cluster) {
+  const {collections, ranges} = cluster.overview;
+  const dropped = collections.filter((one) => cluster.isDropped(one.collection_id));
+  const unled = ranges - sum(cluster.stores.map((one) => one.leaders));
+  return [
+    dropped.length > 0 && quiet(
+        `Gone: ${few(dropped.map((one) => cluster.nameOf(one.collection_id)))}. The cluster will ` +
+        `merge away ${count(sum(dropped.map((one) => one.ranges)), 'empty range')}.`),
+    unled > 0 && quiet(`The figures lack ${count(unled, 'range')} whose leader has not reported.`),
+  ];
+}
+
 export function collectionsTable(cluster, feed) {
   const uses = new Map(cluster.overview.collections.map((one) => [one.collection_id, one]));
-  const ids = [...new Set([...cluster.collections.map((one) => one.id), ...uses.keys()])];
+  const ids = [...new Set([...cluster.collections.map((one) => one.id), ...uses.keys()])]
+      .filter((id) => !cluster.isDropped(id));
   const weight = (id) => id === META_COLLECTION ? -1 :
       ids.length > ROWS_MAX ? requestsOf(uses.get(id)) : 0;
   ids.sort((a, b) => weight(b) - weight(a) || a - b);
@@ -144,14 +175,18 @@ export function collectionsTable(cluster, feed) {
        small(keyspaceState(use?.keyspace))],
       id === META_COLLECTION ? 'says where each range is' : one && settings(one, feed.shortened)];
     if (!use || use.ranges === '0') return [...known, quiet('No leader has reported.')];
-    return [...known, number(use.ranges), size(use.size_bytes), rate(use.reads_per_second),
+    const link = goButton('button.link', `ranges ${id}`, count(use.ranges, 'range'),
+                          {page: 'ranges', collection: id});
+    const stores = use.store_ids?.length > 0 && `on ${named('store', use.store_ids)}`;
+    return [...known, [link, small(stores)], sizeOfCollection(use), rate(use.reads_per_second),
             rate(use.writes_per_second)];
   });
   return [
     feed.error && quiet(`Names and settings are ${feed.data ? 'old' : 'missing'}: ${feed.error}`),
     table('Table of collections',
-          ['Name', 'Holds', 'Settings', '#Ranges', '#Size', '#Reads/s', '#Writes/s'], rows),
+          ['Name', 'Holds', 'Settings', 'Ranges', '#Size', '#Reads/s', '#Writes/s'], rows),
     rest(ids, 'quieter collection'),
+    collectionNotes(cluster),
   ];
 }
 
@@ -161,18 +196,48 @@ function ofAllStores(cluster, field) {
       (one) => one[field].map((entry) => ({...entry, store: one.store.store_id})));
 }
 
+// The programs of one user and tag share a row. Others are told apart by address and library.
+function groupsOfClients(cluster) {
+  const groups = new Map();
+  for (const one of ofAllStores(cluster, 'clients')) {
+    const origin = !one.tag && !one.user && [one.address, one.user_agent];
+    const key = JSON.stringify([one.others, one.user, one.tag, origin]);
+    if (!groups.has(key)) groups.set(key, []);
+    groups.get(key).push(one);
+  }
+  return [...groups].map(([key, all]) =>
+    ({key, all, total: (field) => sum(all.map((one) => one[field] ?? 0))}));
+}
+
+function clientRow({key, all, total}) {
+  const [{tag, user, others}] = all;
+  const each = (field) => all.map((one) => one[field]);
+  const name = others ? 'all others' : tag ? html('code', tag) : tag === '' ? 'no tag' : 'hidden';
+  const [errors, limited] = [total('errors_per_second'), total('limited_per_second')];
+  return [
+    key, [name, small(user && `as ${user}`)],
+    [few(each('address')), small(few(each('user_agent')))],
+    named('store', [...new Set(each('store'))]),
+    [rate(total('operations_per_second')), small(limited >= 0.05 && `${rate(limited)} limited`)],
+    size(total('bytes_per_second')), errors >= 0.05 ? pill('bad', rate(errors)) : '0',
+    [number(total('connections')), small(total('connections') > 0 &&
+        `for up to ${duration(1000 * Math.max(...each('age_seconds')))}`)],
+    [number(total('open_calls')), small(`of ${number(total('calls'))}`)],
+  ];
+}
+
 export function clientsTable(cluster) {
-  const clients = ofAllStores(cluster, 'clients').sort((a, b) => b.connections - a.connections);
+  const ahead = (a, b, field) => b.total(field) - a.total(field);
+  const groups = groupsOfClients(cluster).sort(
+      (a, b) => ahead(a, b, 'operations_per_second') || ahead(a, b, 'connections'));
   const connections = sum(cluster.stores.map((one) => one.connections));
   const total = quiet(connections === 0 ? 'No client is connected.' :
                                           `Clients have ${count(connections, 'connection')}.`);
-  if (clients.length === 0) return total;
-  const headings = ['From', 'Library', 'To', '#Connections', '#Open calls', '#All calls', '#For'];
-  return [total, table('Table of clients', headings, clients.slice(0, ROWS_MAX).map((one) => [
-    '', [one.address || 'hidden', small(one.user && `as ${one.user}`)],
-    html('code', one.user_agent || 'not known'), `store ${one.store}`, number(one.connections),
-    number(one.open_calls), number(one.calls), duration(1000 * one.age_seconds),
-  ])), rest(clients, 'smaller group')];
+  if (groups.length === 0) return total;
+  const headings = ['Tag and user', 'From', 'To', '#Operations/s', '#Bytes/s', '#Errors/s',
+                    '#Connections', '#Open calls'];
+  return [total, table('Table of clients', headings, groups.slice(0, ROWS_MAX).map(clientRow)),
+          rest(groups, 'smaller group')];
 }
 
 export function waitsTable(cluster) {
@@ -199,10 +264,26 @@ export function waitsTable(cluster) {
            table('Table of more waits', headings, more), rest(waits, 'more line'))];
 }
 
-// `linked` adds the range of each decision.
-export function decisionList(all, nowMs, linked) {
+// Stores keep their decisions only in memory.
+function missingDecisions(stores) {
+  const started = stores.filter((one) => one.program && one.uptime_seconds < RECENT_START_SECONDS);
+  const ids = (some) => named('store', some.map((one) => one.store.store_id));
+  const [newest] = [...started].sort((a, b) => a.uptime_seconds - b.uptime_seconds);
+  const silent = stores.filter((one) => !one.reachable);
+  return (newest || silent.length > 0) && html('p', {'data-key': 'missing'}, html('small',
+      newest && 'A store forgets its decisions when its node stops. The last to start was ' +
+          `${ids([newest])}, ${duration(1000 * Math.max(1, newest.uptime_seconds))} ago. `,
+      silent.length > 0 && `Those of ${ids(silent)} are missing.`));
+}
+
+// With `storeId`, these are the decisions about one range, as that store knows them.
+export function decisionList(cluster, all, storeId) {
+  const {nowMs, stores} = cluster;
+  const linked = storeId === undefined;
+  const missing =
+      missingDecisions(stores.filter((one) => linked || one.store.store_id === storeId));
   const decisions = withoutEndedBeginnings(all);
-  if (decisions.length === 0) return quiet('Nothing was decided lately.');
+  if (decisions.length === 0) return [quiet('No decision is known.'), missing];
   const items = (some) => html('ul.decisions', some.map((one) => html('li',
       {'data-key': [one.at_ms, one.range_id]},
       html('span.quiet', ago(one.at_ms, nowMs)),
@@ -212,5 +293,6 @@ export function decisionList(all, nowMs, linked) {
            capital(one.reason.replace(`range ${one.range_id}: `, ''))))));
   const older = decisions.slice(LINES_SHOWN);
   return [items(decisions.slice(0, LINES_SHOWN)), older.length > 0 &&
-      html('details', html('summary', count(older.length, 'older decision')), items(older))];
+      html('details', html('summary', count(older.length, 'older decision')), items(older)),
+    missing];
 }

@@ -27,10 +27,15 @@ export function printable(text) {
   return text.replace(UNPRINTABLE, (found) => [...found].map(escapeCharacter).join(''));
 }
 
+// Reads UTF-8. `other` gives the text for each byte that is not part of a character.
+export function decode(all, other) {
+  return all.replace(HIGH_BYTES, (bytes) => bytes.length === 1 ?
+      other(bytes) : decodeURIComponent(hex(bytes).replace(/../g, '%$&')));
+}
+
 // Different bytes give different texts.
 export function bytesText(all) {
-  return printable(all.replaceAll('\\', '\\\\').replace(HIGH_BYTES, (bytes) => bytes.length === 1 ?
-      `\\x${hex(bytes)}` : decodeURIComponent(hex(bytes).replace(/../g, '%$&'))));
+  return printable(decode(all.replaceAll('\\', '\\\\'), (byte) => `\\x${hex(byte)}`));
 }
 
 // Undoes bytesText. A backslash that begins no escape stands for itself.

@@ -6,20 +6,13 @@ Screenshots go to the folder that TEST_UNDECLARED_OUTPUTS_DIR names.
 
 import concurrent.futures
 import http.server
-import os
-import pathlib
 import re
-import subprocess
 import threading
 import urllib.error
 import urllib.request
 
-from selenium.webdriver.common.keys import Keys
-from selenium.webdriver.support.select import Select
-
 from tests.harness import network
 from tests.harness.callers import PATIENCE_SECONDS
-from tests.harness.programs import TODAY
 from tests.system.console.secret import CONSOLE_SECRET, FRAGMENT, WITH_SECRET
 from tests.system.console.stage import Load, PageCase
 from tests.system.security.cluster import grant
@@ -64,38 +57,9 @@ class Pages(PageCase):
             client.ok("KvService/Set", key=key, value=value)
         return client
 
-    def start_console(self, *flags):
-        console = self.enterContext(subprocess.Popen(
-            [TODAY.rasputin, "console", "--endpoints", self.cluster.endpoint(0), *flags],
-            stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True))
-        self.addCleanup(console.kill)
-        return console.stdout.readline().strip()
-
     def open_data(self, url):
         self.browser.open(url)
         self.browser.find("nav a[href='#data']").click()
-
-    def shoot(self, name):
-        """Checks the page for what no data may cause, and saves a picture of it."""
-        self.assertIsNone(self.browser.run("return window.ran"))
-        self.assertEqual(self.browser.texts("body script, img, iframe, [onerror]"), [])
-        self.assert_usable()
-        if folder := os.environ.get("TEST_UNDECLARED_OUTPUTS_DIR"):
-            self.browser.screenshot(pathlib.Path(folder, f"{name}.png"))
-
-    def search(self, collection, prefix, expected):
-        self.browser.await_text("#data-collection option", collection)
-        Select(self.browser.find("#data-collection")).select_by_visible_text(collection)
-        self.browser.find("#prefix").clear()
-        self.browser.find("#prefix").send_keys(prefix, Keys.ENTER)
-        self.await_found(expected)
-
-    def press(self, action, expected):
-        self.browser.find(f"[data-action='{action}']").click()
-        self.await_found(expected)
-
-    def await_found(self, pattern):
-        self.browser.await_text("#found:not(.stale)", pattern)
 
     def fill_other_kinds(self, client):
         markup = MARKUP.encode()
@@ -142,8 +106,9 @@ class Pages(PageCase):
     def browse_other_kinds(self):
         self.search("events", "<img", f"^Stream {SHOWN}")
         self.press("open 0", "offsets 0 to 29")
-        self.press("open 0", f"24 k24 {SHOWN}")
-        self.press("next", "Time 25 k25 .* Page 2, 5 rows")
+        self.press("open 0", f"Time 29 k29 {SHOWN}")
+        self.press("oldest", f"Time 0 k0 .* 24 k24 {SHOWN}")
+        self.press("next", "Time 25 k25 .* 5 rows")
         self.shoot("data-records")
         self.press("open 1", f"Offset 26 Name k26 .* {SHOWN}$")
         self.search("files", "page", "page.html .*text/html")
@@ -173,12 +138,14 @@ class Pages(PageCase):
         # The right address is pasted into the same tab, which loads no new page.
         self.browser.driver.get(self.cluster.page(0, FRAGMENT))
         self.browser.await_text("#collections", "default")
+        self.assertEqual(self.browser.driver.current_url, self.cluster.page(0, "#calls"))
         self.browser.wait(lambda: "secret" not in self.browser.text("#notices"), "no notice")
         self.browser.find("nav a[href='#data']").click()
         self.search("default", "secret", SECRET)
         self.browser.driver.refresh()
         self.search("default", "secret", SECRET)
-        self.assertEqual(self.browser.driver.current_url, self.cluster.page(0, "#data"))
+        self.assertEqual(self.browser.driver.current_url,
+                         self.cluster.page(0, "#data?collection=default&prefix=secret"))
         self.assertNotIn(CONSOLE_SECRET, " ".join(self.browser.requests()))
         self.assertNotIn(CONSOLE_SECRET, self.cluster.said(0))
 
@@ -190,7 +157,7 @@ class Pages(PageCase):
         self.browser.await_text(
             ".chart h3", rf"Calls a second {some}.* Errors a second {some}.*p50\) {some}.*"
                          rf"p99\) {some}")
-        self.browser.await_text("#slowest", r"KvService/\w+ \w+ store 1 .* [µm]?s")
+        self.browser.await_text("#slowest", "A call is slow after 500 ms")
         self.shoot("calls")
         self.assertEqual(self.browser.complaints(), [])
 

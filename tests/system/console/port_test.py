@@ -85,7 +85,8 @@ class PortCase(SecurityCase):
         until(map_has_all_keys, "the keys in the heat map")
         caller.ok("CollectionService/UpdateCollection", name=COLLECTION,
                   options=dict(placement=dict(required_labels={LABEL: LABEL})))
-        return [*POLLED, *(f"console/range?range_id={one}" for one in ranges)]
+        return [*POLLED, "console/ranges", "console/loads",
+                *(f"console/range?range_id={one}" for one in ranges)]
 
     def assert_shown(self, base, paths, **headers):
         pages = {path: get(base + path, **headers) for path in paths}
@@ -104,7 +105,9 @@ class PortCase(SecurityCase):
         self.assertEqual({page.headers["Rasputin-Keys"] for page in pages}, {"hidden"})
         clients = pages[1].json()["stores"][0]["clients"]
         self.assertEqual({name for client in clients for name in client},
-                         {"connections", "open_calls", "calls", "age_seconds"})
+                         {"connections", "open_calls", "calls", "age_seconds", "others",
+                          *(f"{name}_per_second"
+                            for name in ("operations", "bytes", "errors", "limited"))})
         self.assertGreaterEqual(len(pages[2].json()["rows"]), len(KEYS))
         for view in VIEWS:
             query = f"view={view}&collection={COLLECTION.encode().hex()}"
@@ -156,8 +159,11 @@ class WithTls(PortCase):
         self.assertEqual((moved.status, urllib.parse.urljoin(url, moved.headers["Location"])),
                          (302, url))
         wrong = url[:-2] + ("1/" if url[-2] == "0" else "0/")
-        for base in (wrong, f"http://127.0.0.1:{port}/"):
-            self.assertEqual({get(base + path).status for path in ("", *POLLED)}, {404})
+        root = f"http://127.0.0.1:{port}/"
+        self.assertEqual(get(wrong).status, 404)
+        for base in (wrong, root):
+            self.assertEqual({get(base + path, **WITH_SECRET).status for path in POLLED}, {404})
+        self.assertEqual(get(root).body, get(url).body)
         self.assertIn("give another --port", cluster.rasputin("console", "--port", port, code=2))
         listening = pathlib.Path("/proc/net/tcp").read_text()
         self.assertIn(f" 0100007F:{port:04X} 00000000:0000 0A ", listening)

@@ -7,7 +7,7 @@ import unittest
 
 FILES = {path.name: path.read_text("utf-8")
          for path in pathlib.Path("api/console/page").iterdir()}
-BYTES_MAX = 105_000
+BYTES_MAX = 145_000
 
 FORBIDDEN = {
     ".js": r"innerHTML|outerHTML|insertAdjacentHTML|setHTML|parseHTML|document\.write|DOMParser|"
@@ -23,7 +23,7 @@ def findings(name, text):
 
 
 class Source(unittest.TestCase):
-    def test_all_files_together_stay_below_105_kb(self):
+    def test_all_files_together_stay_below_145_kb(self):
         self.assertLessEqual({"index.html", "app.js", "style.css"}, set(FILES))
         self.assertLess(sum(len(text.encode()) for text in FILES.values()), BYTES_MAX)
 

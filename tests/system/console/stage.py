@@ -1,10 +1,17 @@
 """What the tests of the page share: real nodes, a steady load on them, and checks of any state."""
 
+import os
+import pathlib
+import subprocess
 import threading
 import unittest
 import urllib.parse
 
+from selenium.webdriver.common.keys import Keys
+from selenium.webdriver.support.select import Select
+
 from tests.harness import callers
+from tests.harness.programs import TODAY
 from tests.system.console.browser import NARROW, WIDE, Browser
 from tests.system.console.secret import secret_flag
 from tests.system.security.cluster import Cluster
@@ -47,11 +54,13 @@ class Load:
 class Client(callers.Caller):
     """A caller that need not wait for its answers."""
 
+    headers = ()
+
     def begin(self, rpc, request, seconds=callers.PATIENCE_SECONDS):
         """Returns the future of a unary call."""
         described = callers.RPCS[rpc]
         stub, _ = self._methods(described.service)[described.method.name]
-        return stub.future(request, timeout=seconds)
+        return stub.future(request, timeout=seconds, metadata=self.headers)
 
     def split(self, key, collection=""):
         """Returns the id of the range that begins at the key."""
@@ -60,7 +69,7 @@ class Client(callers.Caller):
 
 
 class PageCase(unittest.TestCase):
-    """The tests of one class share a browser."""
+    """The tests of one class share a browser. A test keeps its nodes in `cluster`."""
 
     @classmethod
     def setUpClass(cls):
@@ -82,6 +91,35 @@ class PageCase(unittest.TestCase):
         self.addCleanup(client.close)
         return client
 
+    def start_console(self, *flags):
+        console = self.enterContext(subprocess.Popen(
+            [TODAY.rasputin, "console", "--endpoints", self.cluster.endpoint(0), *flags],
+            stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True))
+        self.addCleanup(console.kill)
+        return console.stdout.readline().strip()
+
+    def shoot(self, name):
+        """Checks the page for what no data may cause, and saves a picture of it."""
+        self.assertIsNone(self.browser.run("return window.ran"))
+        self.assertEqual(self.browser.texts("body script, img, iframe, [onerror]"), [])
+        self.assert_usable()
+        if folder := os.environ.get("TEST_UNDECLARED_OUTPUTS_DIR"):
+            self.browser.screenshot(pathlib.Path(folder, f"{name}.png"))
+
+    def search(self, collection, prefix, expected):
+        self.browser.await_text("#data-collection option", collection)
+        Select(self.browser.find("#data-collection")).select_by_visible_text(collection)
+        self.browser.find("#prefix").clear()
+        self.browser.find("#prefix").send_keys(prefix, Keys.ENTER)
+        self.await_found(expected)
+
+    def press(self, action, expected):
+        self.browser.find(f"[data-action='{action}']").click()
+        self.await_found(expected)
+
+    def await_found(self, pattern):
+        self.browser.await_text("#found:not(.stale)", pattern)
+
     def assert_usable(self):
         """The page fits its window and passes axe-core, wide and light as narrow and dark."""
         for width, dark in ((NARROW, True), (WIDE, False)):
@@ -92,7 +130,10 @@ class PageCase(unittest.TestCase):
     def assert_clean(self, url):
         """The browser has reported nothing, and has asked only for the page and its own paths."""
         url = urllib.parse.urldefrag(url).url
+        # The page of `rasputin console` leaves its secret path once it is loaded.
+        root = urllib.parse.urljoin(url, "/")
         self.assertEqual(self.browser.complaints(), [])
         asked = set(self.browser.requests()) - {url, "data:,"}
-        self.assertIn(urllib.parse.urljoin(url, "console/overview"), asked)
-        self.assertEqual([one for one in asked if not one.startswith(url + "console/")], [])
+        self.assertIn(root + "console/overview", asked)
+        own = (url + "console/", root + "console/")
+        self.assertEqual([one for one in asked if not one.startswith(own)], [])
