@@ -64,7 +64,7 @@ _METRIC_SECTIONS = (
      "A background task, the sweeper, frees the values to which no row points any more."),
     ("Backups", "backup_", "Only the store that leads the meta range has these."),
     ("Connections", "connections|stranger", ""),
-    ("Security", "access_|rights_|tls_",
+    ("Security", "access_|limited_|rights_|tls_",
      "With `--etcd-tls`, the metrics of certificates have further series with the label\n"
      "`flag=\"etcd-tls\"`, which show the worst of all keyspaces."),
     ("Transactions, leases and locks", "txn_|client_lease|lock_", ""),
@@ -99,7 +99,8 @@ _LABELS = {
     "locks": "txn_reads_total",
     "method": "request_seconds|requests_total",
     "operation": "led_request_.*",
-    "outcome": "(autopilot_decisions|placement_moves|txn_attempts|txn_finished)_total",
+    "outcome":
+        "(autopilot_decisions|limited_operations|placement_moves|txn_(attempts|finished))_total",
     "port": "connections.*|stranger.*|tls_(handshakes|refusals)_total",
     "range": "range_.*",
     "reason": "client_trouble|(access|tls)_refusals_total",

@@ -192,18 +192,23 @@ void CallWatch::OnGone(Instant now, Instant deadline) {
   Note(now, {"timeout", absl::StrCat("the client gave up after ", waited_ms, " ms")}, 1);
 }
 
-void CallWatch::OnBatchResponse(Instant now, const absl::Cord& response) {
+uint64_t CallWatch::OnBatchResponse(Instant now, const absl::Cord& response) {
+  uint64_t errors = 0;
   for (const auto& [code, failed] : FindFailedOperations(response, kBatchErrorField)) {
+    errors += failed.count;
     // A batch that asks for too much is the mistake of its caller.
     const api::Reason reason = api::ReasonIn(api::FindBytes(failed.first_error, 2));
     if (reason != api::Reason::kAnswerTooLarge && reason != api::Reason::kBatchTooLarge)
       JudgeOperations(now, failed.first_error, failed.count);
   }
+  return errors;
 }
 
-void CallWatch::OnPipelinePage(Instant now, const absl::Cord& page, absl::string_view request) {
+uint64_t CallWatch::OnPipelinePage(Instant now, const absl::Cord& page, absl::string_view request) {
   constexpr auto kErrorField = static_cast<uint32_t>(PipelineKind::kError);
+  uint64_t errors = 0;
   for (const auto& [code, failed] : FindFailedOperations(page, kErrorField)) {
+    errors += failed.count;
     PipelineReader reader(request);
     for (PipelineEntry entry; reader.Next(&entry);) {
       if (entry.id != failed.first_id) continue;
@@ -212,6 +217,7 @@ void CallWatch::OnPipelinePage(Instant now, const absl::Cord& page, absl::string
     }
     JudgeOperations(now, failed.first_error, failed.count);
   }
+  return errors;
 }
 
 void CallWatch::OnEtcdWatchResponse(const absl::Cord& response) {

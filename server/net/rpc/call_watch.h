@@ -56,9 +56,9 @@ class CallWatch {
   void OnError(Instant now, const CallResult& error);
   // The client has given the call up, or its deadline has passed.
   void OnGone(Instant now, Instant deadline);
-  // These three look for failures inside a response.
-  void OnBatchResponse(Instant now, const absl::Cord& response);
-  void OnPipelinePage(Instant now, const absl::Cord& page, absl::string_view request);
+  // These three look for failures inside a response. Two return how many operations have failed.
+  uint64_t OnBatchResponse(Instant now, const absl::Cord& response);
+  uint64_t OnPipelinePage(Instant now, const absl::Cord& page, absl::string_view request);
   void OnEtcdWatchResponse(const absl::Cord& response);
 
  private:

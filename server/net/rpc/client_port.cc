@@ -16,12 +16,15 @@
 #include "server/net/gateway/gateway_route.h"
 #include "server/net/gateway/metrics_route.h"
 #include "server/net/rpc/call_handlers.h"
+#include "server/net/rpc/client_rates.h"
 #include "server/net/rpc/relayed_call.h"
 #include "server/net/rpc/scrape_handler.h"
 #include "server/net/rpc/server_port.h"
 #include "server/net/rpc/stream_guard.h"
+#include "server/net/rpc/user_limits.h"
 #include "server/net/transport/event_queue.h"
 #include "server/net/transport/server_connection.h"
+#include "server/os/clock/clock.h"
 #include "server/telemetry/metrics/keyspace_meter.h"
 
 namespace rasputin::server {
@@ -57,6 +60,8 @@ class Port final : public ClientPort, public ServerPort::Service {
        const DirectServerFactory& make_direct, const std::optional<GuardOptions>& guard)
       : is_sick_(options.is_sick),
         calls_(sink),
+        user_limits_(guard.has_value() ? std::make_unique<UserLimits>(guard->registry) : nullptr),
+        rates_(executors),
         port_(options, /*between_nodes=*/false, executors, {}, this) {
     for (const std::string& path : methods.frequent) methods_[path].frequent = true;
     for (const auto& [path, shape] : methods.others) methods_[path].shape = shape;
@@ -71,7 +76,9 @@ class Port final : public ClientPort, public ServerPort::Service {
           << path << " has no rule";
     }
     for (size_t lane = 0; lane < executors; ++lane) {
-      guards_.push_back(guard.has_value() ? std::make_unique<ExecutorGuard>(*guard) : nullptr);
+      guards_.push_back(guard.has_value()
+                            ? std::make_unique<ExecutorGuard>(*guard, user_limits_.get())
+                            : nullptr);
       DirectServer* direct = direct_.emplace_back(make_direct ? make_direct() : nullptr).get();
       if (direct == nullptr) continue;
       port_.queue(lane)->SetRoundHooks([direct] { direct->BeginRound(); },
@@ -99,6 +106,9 @@ class Port final : public ClientPort, public ServerPort::Service {
   bool AwaitShutdown(consensus::Duration wait) override { return port_.AwaitShutdown(wait); }
   size_t CutOff() override { return calls_.CutOff(); }
 
+  std::vector<ClientTally::Group> ListRates(size_t lane) override {
+    return rates_[lane].List(Now());
+  }
   std::unique_ptr<StreamHandler> Open(size_t lane, ServerStream* stream) override {
     const RequestHeaders& headers = stream->headers();
     if (headers.is_grpc) return OpenCall(lane, stream, PathOfMethod(headers), guards_[lane].get());
@@ -133,7 +143,8 @@ class Port final : public ClientPort, public ServerPort::Service {
       if (method->second.of_etcd && etcd_port->meter != nullptr && !stream->is_probe()) {
         stream->CountIn(etcd_port->meter->Begin(*method->second.rpc));
       }
-      return MakeCallHandler(stream, method->second, &calls_, direct_[lane].get(), guard);
+      return MakeCallHandler(stream, method->second,
+                             {&calls_, &rates_[lane], direct_[lane].get(), guard});
     }
     stream->Finish(absl::UnimplementedError(
         WhyNotServed(path, method == methods_.end() ? nullptr : &method->second)));
@@ -145,6 +156,8 @@ class Port final : public ClientPort, public ServerPort::Service {
   const std::function<bool()> is_sick_;
   absl::flat_hash_map<std::string, MethodTraits> methods_;
   OpenCalls calls_;
+  const std::unique_ptr<UserLimits> user_limits_;       // It is null without a guard.
+  std::vector<ClientRates> rates_;                      // One for each executor.
   std::vector<std::unique_ptr<DirectServer>> direct_;   // One for each executor, or null.
   std::vector<std::unique_ptr<ExecutorGuard>> guards_;  // Likewise.
   ServerPort port_;

@@ -17,7 +17,7 @@
 
 #include "gtest/gtest.h"
 #include "server/net/accept/accept_loop.h"
-#include "server/net/rpc/call_handlers.h"
+#include "server/net/rpc/many_requests_handler.h"
 #include "server/net/rpc/server_port.h"
 #include "server/net/transport/event_queue.h"
 #include "server/net/transport/server_connection.h"

@@ -12,6 +12,7 @@
 #include "absl/strings/string_view.h"
 #include "server/front/rpc_table.h"
 #include "server/net/rpc/call_window.h"
+#include "server/net/rpc/client_rates.h"
 #include "server/net/transport/server_stream.h"
 
 namespace rasputin::server {
@@ -25,6 +26,7 @@ class PortMemo final : public ConnectionMemo {
   CallWindow* WindowOf(Rpc rpc, absl::string_view collection);
 
   int64_t plaintext_reported_at_seconds = 0;
+  ClientRates::Place place_in_rates;  // It is that of the last call.
 
  private:
   struct Kind {

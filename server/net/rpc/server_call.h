@@ -16,6 +16,7 @@
 #include "absl/strings/cord.h"
 #include "absl/strings/string_view.h"
 #include "consensus/core/types.h"
+#include "server/front/ports/call_timeline.h"
 #include "server/front/ports/ports.h"
 #include "server/net/transport/call_labels.h"
 
@@ -69,6 +70,14 @@ class ServerCall : public CallCompletion {
   int method = -1;
   bool at_front = false;     // The front end has it.
   uint64_t front_bytes = 0;  // Of its request, meanwhile.
+  bool keeps_steps = false;
+  std::unique_ptr<CallTimeline> timeline;  // It is null until the call has a step to keep.
+
+  void OnStep(const CallStep& step) override {
+    if (!keeps_steps) return;
+    if (timeline == nullptr) timeline = std::make_unique<CallTimeline>(started_);
+    timeline->Add(step);
+  }
 
  protected:
   ~ServerCall() = default;

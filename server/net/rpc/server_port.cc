@@ -339,14 +339,16 @@ std::vector<ClientTally::Group> ServerPort::ListClients(consensus::Duration wait
   for (EventQueue* queue : queues_) {
     queue->Post([this, queue, tally] {
       const consensus::Instant now = Now();
-      std::vector<ClientTally::Group> connections;
-      for (const ServerConnection* connection : ConnectionsOf(queue)) {
-        const ClientFacts& etcd_user = connection->visitor();
-        connections.push_back({connection->remote().address, etcd_user.user, etcd_user.user_agent,
-                               1, connection->open_calls(), etcd_user.calls,
-                               now - etcd_user.since});
+      std::vector<ClientTally::Group> groups;
+      for (size_t lane = 0; lane < lanes_.size(); ++lane) {
+        if (lanes_[lane]->queue() == queue) groups = service_->ListRates(lane);
       }
-      tally->Add(connections);
+      for (const ServerConnection* connection : ConnectionsOf(queue)) {
+        const ClientFacts& client = connection->visitor();
+        groups.push_back({connection->remote().address, client.user, client.user_agent, client.tag,
+                          1, connection->open_calls(), client.calls, now - client.since});
+      }
+      tally->Add(groups);
     });
     queue->Interrupt();
   }

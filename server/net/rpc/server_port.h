@@ -41,6 +41,8 @@ class ServerPort {
     virtual std::unique_ptr<StreamHandler> Open(size_t lane, ServerStream* stream) = 0;
     // Returns the queue to which a connection moves if this is its first admitted call, or null.
     virtual EventQueue* HomeOf(const std::string& /*path*/) { return nullptr; }
+    // Returns what the clients of a lane have done lately. It is called on that lane's queue.
+    virtual std::vector<ClientTally::Group> ListRates(size_t /*lane*/) { return {}; }
 
    protected:
     ~Service() = default;
@@ -65,7 +67,8 @@ class ServerPort {
   // Serves a socket that is ready for HTTP/2. Any thread may call it after Listen. Every connection
   // passes here once, after TLS and before any byte of its protocol is read or written.
   void Accept(Socket socket);
-  // Returns who is connected. It leaves out the queues that do not run within `wait`.
+  // Returns who is connected or has called lately. It leaves out the queues that do not run within
+  // `wait`.
   std::vector<ClientTally::Group> ListClients(consensus::Duration wait);
 
   // Stops listening and drains all connections. Those that remain after `grace` are closed.

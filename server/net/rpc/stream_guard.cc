@@ -67,7 +67,7 @@ absl::StatusCode AuditedOutcome(const CallResult& result) {
 
 }  // namespace
 
-ExecutorGuard::ExecutorGuard(const GuardOptions& options)
+ExecutorGuard::ExecutorGuard(const GuardOptions& options, UserLimits* user_limits)
     : admits_plaintext_(options.admits_plaintext),
       authenticator_({options.admits_plaintext, options.permissions_age_max_seconds},
                      options.permissions),
@@ -76,6 +76,7 @@ ExecutorGuard::ExecutorGuard(const GuardOptions& options)
       denied_(AddRefusals(options.registry, "denied")),
       unavailable_(AddRefusals(options.registry, "unavailable")),
       token_uses_(options.token_uses),
+      user_limits_(user_limits),
       logins_(kLoginsMax),
       waiting_logins_(kUnauthenticatedCostMax) {}
 

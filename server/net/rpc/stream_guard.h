@@ -32,10 +32,13 @@
 
 namespace rasputin::server {
 
+class UserLimits;
+
 // What the streams of one executor share.
 class ExecutorGuard {
  public:
-  explicit ExecutorGuard(const GuardOptions& options);
+  // All executors share `user_limits`, which must outlive them.
+  ExecutorGuard(const GuardOptions& options, UserLimits* user_limits);
 
   // Returns whether the caller at the port of a keyspace may read its page /metrics.
   bool MayScrape(const ServerStream& stream);
@@ -59,6 +62,7 @@ class ExecutorGuard {
   Counter* const denied_;
   Counter* const unavailable_;
   TokenUses* const token_uses_;
+  UserLimits* const user_limits_;
   int64_t noted_at_seconds_ = 0;
   absl::flat_hash_set<std::string> noted_tokens_;  // These were used in that second.
   // Passwords take long to check, so they must not delay the calls that have a token.
@@ -83,6 +87,17 @@ class StreamGuard {
   }
   // Returns null unless the keyspace's own users are to judge the caller.
   std::shared_ptr<const EtcdUser> visitor() const { return etcd_user_; }
+  // Returns the user of the cluster, the last etcd user of the connection, or nothing.
+  absl::string_view user() const {
+    if (etcd_user_ != nullptr) return stream_->client().user;
+    return check_.principal() == nullptr ? absl::string_view() : check_.principal()->caller().user;
+  }
+  // Returns null unless the caller is a user of the cluster who had a limit at the last review.
+  const type::v1::RateLimit* limit() const {
+    const Principal* const principal = check_.principal().get();
+    return etcd_user_ != nullptr || principal == nullptr ? nullptr : principal->limit();
+  }
+  UserLimits* user_limits() const { return executor_->user_limits_; }
   // Returns whether the call began before anybody knew its caller. Only the front end may serve it.
   bool is_unauthenticated() const { return login_queue_ != nullptr; }
 

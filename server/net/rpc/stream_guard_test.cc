@@ -25,7 +25,9 @@
 #include "server/net/accept/accept_loop.h"
 #include "server/net/rpc/call_handlers.h"
 #include "server/net/rpc/call_window.h"
+#include "server/net/rpc/client_rates.h"
 #include "server/net/rpc/server_port.h"
+#include "server/net/rpc/user_limits.h"
 #include "server/net/transport/event_queue.h"
 #include "server/net/transport/testing/raw_client.h"
 
@@ -121,7 +123,7 @@ class StreamGuardTest : public ::testing::Test, ServerPort::Service, CallSink, D
     const MethodTraits& method = methods_.at(stream->headers().path);
     if (method.of_etcd) const_cast<Remote&>(stream->remote()).etcd_port = etcd_port_;
     Note(&standings_, stream->of_unauthenticated() ? "stranger" : "admitted");
-    return MakeCallHandler(stream, method, &open_, this, &guard_);
+    return MakeCallHandler(stream, method, {&open_, &rates_, this, &guard_});
   }
   void BeginRound() override {}
   void EndRound() override {}
@@ -157,7 +159,9 @@ class StreamGuardTest : public ::testing::Test, ServerPort::Service, CallSink, D
   MetricsRegistry registry_;
   AcceptLoop accept_loop_{&registry_};
   PermissionsHolder permissions_;
-  ExecutorGuard guard_{{&permissions_, this, &registry_, /*admits_plaintext=*/true, 0}};
+  UserLimits limits_{&registry_};
+  ClientRates rates_;
+  ExecutorGuard guard_{{&permissions_, this, &registry_, /*admits_plaintext=*/true, 0}, &limits_};
   std::map<std::string, MethodTraits> methods_;
   const std::shared_ptr<EtcdPort> etcd_port_ = std::make_shared<EtcdPort>();
   OpenCalls open_{this};
@@ -321,6 +325,30 @@ TEST_F(StreamGuardTest, OnlyAFewLoginsReachTheSinkAtOnceAndTheOthersWait) {
     AwaitCalls(expected);
     InLoop([this] { calls_[0]->Done({}); });
   }
+}
+
+TEST_F(StreamGuardTest, ALimitedCallWaitsBeforeTheDirectServerWhileOthersOvertakeIt) {
+  storage::v1::AccessBook book = BookOf({Allow(kRead, "default"), Allow(kWrite, "default")});
+  book.mutable_users(0)->mutable_user()->mutable_limit()->set_operations_per_second(1);
+  permissions_.Set(book);
+  const RawClient::Headers patient = {{"authorization", "Bearer " + TokenOf("web").text},
+                                      {"grpc-timeout", "1H"},
+                                      {"rasputin-tag", "import"}};
+  for (int i = 0; i < 200; ++i) client_->Call(PathOf(Rpc::kKvGet), Keyed("a"), patient);
+  const uint32_t hurried = Send(Rpc::kKvScan, Keyed("b"));
+  EXPECT_EQ(client_->AwaitStatus(hurried), "8");
+  EXPECT_TRUE(absl::StrContains(client_->streams[hurried].headers["grpc-message"], "user limit"));
+  Send(Rpc::kLeaseKeepAlive, "");
+  const auto count = [this](Rpc rpc) {
+    return std::count_if(calls_.begin(), calls_.end(),
+                         [rpc](const ServerCall* call) { return call->path() == PathOf(rpc); });
+  };
+  Await([&] { return count(Rpc::kLeaseKeepAlive) == 1 && count(Rpc::kKvGet) >= 3; });
+  InLoop([&] {
+    EXPECT_LT(offered_.size(), 200u);
+    EXPECT_EQ(calls_[0]->labels.tag(), "import");
+    EXPECT_EQ(calls_[0]->UserName(), "web");
+  });
 }
 
 TEST_F(StreamGuardTest, APlaintextCallerIsReportedAndMayNotChangePermissions) {

@@ -23,7 +23,8 @@ bool IsTraceparent(absl::string_view value) {
   if (value.size() < size || absl::StartsWith(value, "ff")) return false;
   if (value.size() > size && (absl::StartsWith(value, "00") || value[size] != '-')) return false;
   for (size_t i = 0; i < size; ++i) {
-    const bool is_digit = (value[i] >= '0' && value[i] <= '9') || (value[i] >= 'a' && value[i] <= 'f');
+    const bool is_digit =
+        (value[i] >= '0' && value[i] <= '9') || (value[i] >= 'a' && value[i] <= 'f');
     if (kEmptyTraceparent[i] == '-' ? value[i] != '-' : !is_digit) return false;
   }
   return value.substr(3, 32) != kEmptyTraceparent.substr(3, 32) &&

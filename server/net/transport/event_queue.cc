@@ -132,7 +132,8 @@ void EventQueue::RunRound() {
     polled_.clear();
     round_ends_ = Instant::max();
     for (size_t left = urgent_.size(); left > 0; --left) RunFirst(&urgent_);
-    round_ends_ = Now() + kRoundTime;
+    round_began_ = Now();
+    round_ends_ = round_began_ + kRoundTime;
     for (size_t left = ready_.size(); left > 0; --left) {
       RunFirst(&ready_);
       if (Now() >= round_ends_) break;

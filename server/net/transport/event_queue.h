@@ -123,6 +123,8 @@ class EventQueue {
   // Returns null if the watcher has been removed.
   Watcher* Find(uint64_t id) const;
   std::vector<Watcher*> ListWatchers() const;
+  // Returns when the present or the last round began.
+  consensus::Instant round_began() const { return round_began_; }
   // Returns when watchers that are not urgent should return.
   consensus::Instant round_ends() const { return round_ends_; }
 
@@ -163,6 +165,7 @@ class EventQueue {
   std::deque<uint64_t> yielding_;
   std::vector<uint64_t> unflushed_;
   std::set<std::pair<consensus::Instant, uint64_t>> timers_;
+  consensus::Instant round_began_;
   consensus::Instant round_ends_;
   absl::flat_hash_map<uint64_t, std::unique_ptr<Watcher>> watchers_;
   std::vector<std::unique_ptr<Watcher>> removed_;

@@ -160,6 +160,7 @@ void ServerConnection::Open(ServerStream* stream) {
     std::string().swap(headers.etcd_token);
     return flood_limits_.OnRefused(stream->block_bytes, heard_at());
   }
+  if (etcd_user_.tag != headers.labels.tag()) etcd_user_.tag = std::string(headers.labels.tag());
   stream->probe_ ? flood_limits_.OnProbe(stream->block_bytes) : Admit(stream->block_bytes);
 }
 
@@ -394,6 +395,9 @@ void ServerConnection::RunStreamTimers(Instant now) {
       stream->Abort(absl::DeadlineExceededError("Deadline Exceeded"), NGHTTP2_CANCEL);
       // The client may not even read the error.
       stream->deadline_ = was_finished ? Instant::max() : now + kResetDelay;
+    } else if (stream->resumes_at_ <= now) {
+      stream->resumes_at_ = Instant::max();
+      stream->Resume();
     } else {
       ReviewStream(stream, now);
       if (ended()) return;

@@ -42,14 +42,6 @@
 
 namespace rasputin::server {
 
-// What operators see of the client at the other end of a connection.
-struct ClientFacts {
-  consensus::Instant since;
-  std::string user;        // The service sets it, if it knows who calls.
-  std::string user_agent;  // It comes from the first admitted call, as printable ASCII.
-  uint64_t calls = 0;      // Counts the admitted calls.
-};
-
 class ServerConnection final : public Connection {
  public:
   // The port of the connection. It is called on the socket side of whichever queue has it.

@@ -48,6 +48,8 @@ void ServerStream::SetUser(const std::string& user) {
   if (connection_->etcd_user_.user != user) connection_->etcd_user_.user = user;
 }
 
+const ClientFacts& ServerStream::client() const { return connection_->etcd_user_; }
+
 void ServerStream::MarkAsProbe(size_t message_bytes_max) {
   probe_ = true;
   reader.Limit(message_bytes_max);
@@ -148,6 +150,10 @@ void ServerStream::Resume() {
   connection_->Schedule();
 }
 
+void ServerStream::ResumeAt(consensus::Instant at) {
+  if (std::exchange(resumes_at_, at) != at) SetTimer();
+}
+
 void ServerStream::ReviewEverySecond() {
   reviewed_ = true;
   ReviewSoon();
@@ -176,7 +182,7 @@ void ServerStream::SetDeadline(consensus::Instant now) {
 }
 
 void ServerStream::SetTimer() {
-  connection_->SetTimer(this, std::min({deadline_, resets_at_, reviews_at_}));
+  connection_->SetTimer(this, std::min({deadline_, resets_at_, resumes_at_, reviews_at_}));
 }
 
 void ServerStream::BeginResponse() {

@@ -42,6 +42,15 @@ inline constexpr consensus::Duration kResetDelay = std::chrono::seconds(1);
 // to arrive.
 inline constexpr consensus::Duration kTranslatedBodyTime = std::chrono::seconds(30);
 
+// What operators see of the client at the other end of a connection.
+struct ClientFacts {
+  consensus::Instant since;
+  std::string user;        // The service sets it, if it knows who calls.
+  std::string user_agent;  // It comes from the first admitted call, as printable ASCII.
+  std::string tag;         // It comes from the last admitted call.
+  uint64_t calls = 0;      // Counts the admitted calls.
+};
+
 // What a service remembers from one call of a connection to the next, such as who is calling.
 class ConnectionMemo {
  public:
@@ -56,7 +65,7 @@ class StreamHandler {
   // Takes at most one message, in a round of the queue. It is called after new input, after
   // ServerStream::Resume, and when the connection begins to drain. Returns true to be called again.
   virtual bool Advance() = 0;
-  // All messages so far are on their way. Of the stream's methods, this may call only Resume.
+  // All messages so far are on their way. Of the stream's methods, this may only resume it.
   virtual void OnWritten() {}
   // Is called after ServerStream::ReviewEverySecond, even while the client neither sends nor reads.
   // It may finish the stream.
@@ -90,6 +99,7 @@ class ServerStream : public ListedStream<ServerStream>,
   bool draining() const;
   // Notes who makes the calls of the connection.
   void SetUser(const std::string& user);
+  const ClientFacts& client() const;
 
   // The following methods are for the time in which the stream is opened.
   // Says that it is served although nobody knows its caller. An unauthenticated connection then
@@ -125,6 +135,8 @@ class ServerStream : public ListedStream<ServerStream>,
   std::optional<absl::Cord> TakeOnlyRequest();
   // Asks for a call of the handler's Advance.
   void Resume();
+  // Asks for one soon after `at`, instead of the time that was named before.
+  void ResumeAt(consensus::Instant at);
   // Asks for a call of the handler's OnReview about once a second, until the stream finishes.
   void ReviewEverySecond();
   // Joins the streams of the connection that have the same credentials. Only one of them is
@@ -161,7 +173,7 @@ class ServerStream : public ListedStream<ServerStream>,
   bool IsMalformed() const;
   // Sets the deadline. The body of a translated request has kTranslatedBodyTime from `now`.
   void SetDeadline(consensus::Instant now);
-  // Must follow each change of `deadline_`, `resets_at_` and `reviews_at_`.
+  // Must follow each change of `deadline_`, `resets_at_`, `resumes_at_` and `reviews_at_`.
   void SetTimer();
   // Makes sure that the connection's next review includes the stream.
   void ReviewSoon();
@@ -187,6 +199,7 @@ class ServerStream : public ListedStream<ServerStream>,
   consensus::Instant began_;
   consensus::Instant deadline_ = consensus::Instant::max();
   consensus::Instant resets_at_ = consensus::Instant::max();  // See kResetDelay.
+  consensus::Instant resumes_at_ = consensus::Instant::max();
   consensus::Instant reviews_at_ = consensus::Instant::max();
   std::unique_ptr<StreamHandler> handler_;
   std::unique_ptr<TranslatedOutput> translation_;  // It is null for gRPC, and after a reset.

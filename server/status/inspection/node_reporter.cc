@@ -160,6 +160,12 @@ void ListClientGroups(const std::vector<ClientTally::Group>& groups,
     shown->set_open_calls(group.open_calls);
     shown->set_calls(group.calls);
     shown->set_age_seconds(WholeSeconds(group.age));
+    shown->set_tag(group.tag);
+    shown->set_operations_per_second(group.operations_per_second);
+    shown->set_bytes_per_second(group.bytes_per_second);
+    shown->set_errors_per_second(group.errors_per_second);
+    shown->set_limited_per_second(group.limited_per_second);
+    shown->set_others(group.others);
   }
 }
 

@@ -102,7 +102,7 @@ NEUTRAL_FIELDS = {
     "SplitThresholds": "requests_per_second cpu_millicores read_bytes_per_second "
                        "written_bytes_per_second",
     "Role": "revision",
-    "User": "revision",
+    "User": "revision limit",
     "PutRoleRequest": "expected_revision wait",
     "PutUserRequest": "expected_revision wait",
     "DeleteRoleRequest": "wait",

@@ -121,6 +121,17 @@ TEST_F(AuthCallsTest, ANewTokenIsAtEveryNodeWhenTheCallReturns) {
   EXPECT_EQ(copies_[2].entries_read, 3u);
 }
 
+TEST_F(AuthCallsTest, OnlyAChangeThatNamesTheLimitChangesIt) {
+  const auto limit_at_store = [this] { return copies_[2].book.users(0).user().limit(); };
+  EXPECT_EQ(CODE(PutUser, "user {name: 'web' limit {operations_per_second: 5}}"), Code::kOk);
+  EXPECT_EQ(CODE(PutUser, "user {name: 'web' roles: 'shop'}"), Code::kOk);
+  EXPECT_EQ(limit_at_store().operations_per_second(), 5u);
+  EXPECT_EQ(CODE(PutUser, "user {name: 'web' limit {bytes_per_second: 7}}"), Code::kOk);
+  EXPECT_EQ(api::MessageText(limit_at_store()), "bytes_per_second: 7");
+  EXPECT_EQ(CODE(PutUser, "user {name: 'web' limit {}}"), Code::kOk);
+  EXPECT_FALSE(BODY(ListUsers, "").users(0).has_limit());
+}
+
 TEST_F(AuthCallsTest, StoresThatAreCutOffOrCannotSaveAreNamed) {
   CutOffStore3();
   copies_[0].saves = false;
