@@ -343,6 +343,7 @@ def change_rights(scene: Scene) -> None:
     ask("role create", name, "--allow=inspect")
     ask("role update", name, f"--allow=read:{PULSE}")
     ask("user create", name)
+    ask("user limit", name, "--operations=100")
     ask("user update", name, "--role", name)
     made = json.loads(ask("token create", name, "--out", token, "--wait", "--output=json"))
     ask("kv get", "none", "--token-file", token, codes=(1,))

@@ -131,6 +131,7 @@ int RoleDelete(const Context& context);
 int RoleLs(const Context& context);
 int UserCreate(const Context& context);
 int UserUpdate(const Context& context);
+int UserLimit(const Context& context);
 int UserDelete(const Context& context);
 int UserLs(const Context& context);
 

@@ -135,6 +135,8 @@ std::vector<ValueRow> ValueRows() {
       {"", "USER", "", Source::kUsers},
       {"role create", "NAME", ""},
       {"role", "NAME", "", Source::kRoles},
+      {"user", "--operations", ""},
+      {"credential", "--operations", ""},
       {"user", "--role", "", Source::kRoles},
       {"user", "--remove", "", Source::kRoles},
       {"token", "ID", "", Source::kTokens},
@@ -247,6 +249,7 @@ std::vector<std::string> OperatorExamples() {
       "role update shop --allow read:prices",
       "user create web --role shop",
       "user update web --remove shop",
+      "user limit migration --operations 500 --bytes 10MiB",
       "token create web --out web.token",
       "help kv scan",
   };

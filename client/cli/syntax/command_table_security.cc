@@ -84,6 +84,18 @@ std::vector<CommandRow> RoleCommands() {
   };
 }
 
+FlagRow OperationsRateFlag() {
+  return {
+      "operations", "COUNT", "",
+      "The user may start this many operations a second at each store. With 0, there is no limit."};
+}
+
+FlagRow BytesRateFlag() {
+  return {"bytes", "BYTES", "",
+          "The user's requests and answers may have this many bytes a second at each store, as in "
+          "10MiB. Only this slows scans and streams. With 0, there is no limit."};
+}
+
 std::vector<CommandRow> UserCommands() {
   const FlagRow role = {"role", "NAME,...", "", "Gives the user these roles. It may be repeated."};
   return {
@@ -91,17 +103,22 @@ std::vector<CommandRow> UserCommands() {
        "NAME",
        "Creates a user. To call the cluster, the user needs `credential create NAME`, `token "
        "create NAME` or `certs user NAME`.",
-       {role, kConfirmed}},
+       {role, OperationsRateFlag(), BytesRateFlag(), kConfirmed}},
       {"user update",
        "NAME",
        "Adds and removes roles of a user. The others stay.",
        {role,
         {"remove", "NAME,...", "", "Takes these roles away. It may be repeated."},
         kConfirmed}},
+      {"user limit",
+       "NAME",
+       "Limits the rate of a user. Calls beyond it wait, and those of other users go on. A rate "
+       "that you do not name stays as it is.",
+       {OperationsRateFlag(), BytesRateFlag(), kConfirmed}},
       {"user delete", "NAME", "Deletes a user and that user's tokens.", {kConfirmed}},
       {"user ls",
        "[NAME]",
-       "Lists all users with their roles, or one user with roles and grants.",
+       "Lists all users with their roles and limits, or one user with grants too.",
        {}},
       {"whoami", "", "Shows who you are to the cluster, and what you may do.", {}},
   };
@@ -124,7 +141,9 @@ std::vector<CommandRow> CredentialCommands() {
         {"kubernetes", "", "", "Prints the files as the Secret NAME, for `| kubectl apply -f -`."},
         {"certificate", "", "",
          "Gives tls.crt and tls.key instead of a token. It needs the cluster's secret."},
-        {"days", "COUNT", "3650", "How long the credential lasts."}}},
+        {"days", "COUNT", "3650", "How long the credential lasts."},
+        OperationsRateFlag(),
+        BytesRateFlag()}},
       {"token create",
        "[USER]",
        "Makes a token for a user, or for yourself. It is shown only this once.",

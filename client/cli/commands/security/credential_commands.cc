@@ -24,6 +24,7 @@
 #include "client/auth.h"
 #include "client/cli/commands/commands.h"
 #include "client/cli/commands/security/grant_text.h"
+#include "client/cli/commands/security/limit_flags.h"
 #include "client/cli/commands/security/permissions_change.h"
 #include "client/cli/context/admin_permission.h"
 #include "client/cli/output/output.h"
@@ -228,6 +229,8 @@ int WhoAmI(const Context& context) {
       .Add("roles", "roles", me->roles())
       .Add("grants", "grants", grants, grants.empty() ? "-" : grants.front());
   for (size_t i = 1; i < grants.size(); ++i) columns.Cell("", grants[i]);
+  columns.Add(me->has_limit() ? "limit" : "", "limit", LimitJson(me->limit()),
+              LimitText(me->limit()) + " at each store");
   return context.Print(columns.Description());
 }
 

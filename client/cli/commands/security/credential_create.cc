@@ -32,6 +32,7 @@
 #include "client/cli/commands/commands.h"
 #include "client/cli/commands/security/credential_files.h"
 #include "client/cli/commands/security/grant_text.h"
+#include "client/cli/commands/security/limit_flags.h"
 #include "client/cli/commands/security/permissions_change.h"
 #include "client/cli/context/exit_code.h"
 #include "client/cli/output/output.h"
@@ -51,6 +52,7 @@ constexpr uint64_t kCredentialDaysMax = 36500;
 struct CredentialOrder {
   std::string name;
   std::vector<type::v1::Grant> grants;
+  LimitFlags limit;
   std::string folder;  // It is empty if the files go to standard output.
   bool as_secret = false;
   bool as_certificate = false;
@@ -86,6 +88,7 @@ absl::StatusOr<CredentialOrder> ReadCredentialOrder(const Context& context) {
   const absl::StatusOr<uint64_t> days = line.Number("days", 1, kCredentialDaysMax);
   absl::Status status = api::CheckName("user", order.name);
   status.Update(days.status());
+  status.Update(order.limit.Read(line));
   status.Update(CheckDestination(context, order));
   if (!status.ok()) return status;
   order.days = static_cast<int64_t>(*days);
@@ -244,6 +247,7 @@ struct MadeCredential {
   CredentialFiles files;
   std::string id;  // That of the token, or of the certificate's key.
   int64_t expires_at_seconds = 0;
+  type::v1::RateLimit limit;
   auth::v1::Change change;  // It is the last one, and so includes all others.
 };
 
@@ -266,6 +270,7 @@ absl::StatusOr<MadeCredential> SignCredential(const CredentialOrder& order,
 // Makes what the cluster lacks, and waits until all stores know the credential.
 absl::Status EnterCredential(const CredentialOrder& order, const KnownHolder& known, bool waits,
                              Auth* auth, MadeCredential* made) {
+  if (known.user.has_value()) made->limit = known.user->limit();
   if (!known.grants.has_value()) {
     auth::v1::PutRoleRequest request;
     request.mutable_role()->set_name(order.name);
@@ -277,17 +282,19 @@ absl::Status EnterCredential(const CredentialOrder& order, const KnownHolder& kn
     if (const auto role = auth->PutRole(request); !role.ok()) return role.status();
   }
   // A certificate changes nothing in the cluster. Writing its user again gives a change to await.
-  if (!known.user.has_value() || order.as_certificate) {
+  if (!known.user.has_value() || order.as_certificate || !order.limit.empty()) {
     type::v1::User fresh;
     fresh.set_name(order.name);
     fresh.add_roles(order.name);
     auth::v1::PutUserRequest request;
     *request.mutable_user() = known.user.value_or(fresh);
+    order.limit.ApplyTo(request.mutable_user());
     request.set_expected_revision(request.user().revision());
     request.set_wait(waits && order.as_certificate);
     const auto user = auth->PutUser(request);
     if (!user.ok()) return user.status();
     made->change = user->change();
+    made->limit = request.user().limit();
   }
   if (order.as_certificate) return absl::OkStatus();
   auth::v1::CreateTokenRequest request;
@@ -337,7 +344,9 @@ void NoteEarlierCredentials(const Context& context, const CredentialOrder& order
 int ReportCredential(const Context& context, const CredentialOrder& order,
                      const std::set<std::string>& grants, const MadeCredential& made) {
   const char* kind = order.as_certificate ? "certificate" : "token";
-  const std::string whom = absl::StrCat("user ", order.name, " is allowed ", GrantSetText(grants));
+  std::string whom = absl::StrCat("user ", order.name, " is allowed ", GrantSetText(grants));
+  if (made.limit.ByteSizeLong() != 0)
+    absl::StrAppend(&whom, ", and may use ", LimitText(made.limit), " at each store");
   const std::string what = absl::StrCat(
       order.as_certificate ? "its certificate with the key id " : "its token ", made.id,
       " lasts until ", api::DateText(made.expires_at_seconds), "; the same command renews it");
@@ -354,6 +363,7 @@ int ReportCredential(const Context& context, const CredentialOrder& order,
                       absl::StrCat(whom, "\n", what, "\n", use),
                       {{"user", order.name},
                        {"grants", grants},
+                       {"limit", LimitJson(made.limit)},
                        {"credential", kind},
                        {"credential_id", made.id},
                        {"expires_at_seconds", made.expires_at_seconds},
@@ -403,6 +413,7 @@ int CredentialCreate(const Context& context) {
   }
   const int code =
       ReportCredential(context, *order, known->grants.value_or(GrantSet(order->grants)), *made);
+  order->limit.NoteIfLow(context);
   NoteEarlierCredentials(context, *order, *known, now_seconds);
   return code;
 }

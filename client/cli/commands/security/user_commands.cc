@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <set>
 #include <string>
+#include <type_traits>
 #include <utility>
 #include <vector>
 
@@ -18,6 +19,7 @@
 #include "client/auth.h"
 #include "client/cli/commands/commands.h"
 #include "client/cli/commands/security/grant_text.h"
+#include "client/cli/commands/security/limit_flags.h"
 #include "client/cli/commands/security/permissions_change.h"
 #include "client/cli/context/exit_code.h"
 #include "client/cli/output/output.h"
@@ -75,7 +77,7 @@ struct Users {
   }
 };
 
-// Holds the items that the flags add and remove.
+// Holds the items that the flags add and remove, and the limit that they give a user.
 template <typename Kind>
 class Edit {
  public:
@@ -83,10 +85,12 @@ class Edit {
     absl::Status status = api::CheckName(Kind::kKind, line.Operand(0));
     status.Update(ReadFlag(line, Kind::kAddFlag, &added_));
     status.Update(ReadFlag(line, "remove", &removed_));
+    status.Update(limit_.Read(line));
     return status;
   }
 
-  bool empty() const { return added_.empty() && removed_.empty(); }
+  bool empty() const { return added_.empty() && removed_.empty() && limit_.empty(); }
+  const LimitFlags& limit() const { return limit_; }
   Confirmation confirmation() const {
     return removed_.empty() ? Confirmation::kWithFlag : Confirmation::kRequired;
   }
@@ -104,6 +108,7 @@ class Edit {
     for (const auto& item : added_) {
       if (held.insert(Kind::TextOf(item)).second) *items->Add() = item;
     }
+    if constexpr (std::is_same_v<Record, User>) limit_.ApplyTo(record);
     return true;
   }
 
@@ -126,6 +131,7 @@ class Edit {
 
   Items added_;
   Items removed_;
+  LimitFlags limit_;
 };
 
 void NoteMissing(const Context& context, const std::string& kind) {
@@ -137,11 +143,26 @@ void NoteMissing(const Context& context, const std::string& kind) {
 }
 
 template <typename Response>
-int Report(const Context& context, Confirmation confirmation, const char* kind, const char* done,
-           const absl::StatusOr<Response>& response) {
+int Report(const Context& context, Confirmation confirmation, const char* kind,
+           const std::string& done, const absl::StatusOr<Response>& response) {
   if (!response.ok()) return context.Fail(response.status(), true);
   return ReportChange(context, confirmation, response->change(),
                       absl::StrCat(kind, " ", context.line.Operand(0), " is ", done));
+}
+
+template <typename Kind, typename Response>
+int ReportEdit(const Context& context, const Edit<Kind>& edit,
+               const typename Kind::PutRequest& request, std::string done,
+               const absl::StatusOr<Response>& response) {
+  if constexpr (std::is_same_v<Kind, Users>) {
+    if (response.ok() && !edit.limit().empty()) {
+      const type::v1::RateLimit& limit = request.user().limit();
+      done += limit.ByteSizeLong() == 0 ? ", and has no limit"
+                                        : ", and may use " + LimitText(limit) + " at each store";
+      edit.limit().NoteIfLow(context);
+    }
+  }
+  return Report(context, edit.confirmation(), Kind::kKind, done, response);
 }
 
 template <typename Kind>
@@ -154,17 +175,17 @@ int Create(const Context& context) {
   request.set_expected_revision(0);
   request.set_wait(context.line.Has("wait"));
   Auth auth(OptionsOfChange(context, edit.confirmation()));
-  return Report(context, edit.confirmation(), Kind::kKind, "created", (auth.*Kind::kPut)(request));
+  return ReportEdit(context, edit, request, "created", (auth.*Kind::kPut)(request));
 }
 
 // If somebody else changes the record meanwhile, the edit is applied to his result.
 template <typename Kind>
-int Update(const Context& context) {
+int Update(const Context& context, const char* flags) {
   Edit<Kind> edit;
   if (absl::Status read = edit.Read(context.line); !read.ok()) return context.FailUsage(read);
   if (edit.empty()) {
-    return context.FailUsage(absl::InvalidArgumentError(
-        absl::StrCat("say what to change, with --", Kind::kAddFlag, " or --remove")));
+    return context.FailUsage(
+        absl::InvalidArgumentError(absl::StrCat("say what to change, with ", flags)));
   }
   const std::string name = context.line.Operand(0);
   ClientOptions options = OptionsOfChange(context, edit.confirmation());
@@ -193,7 +214,7 @@ int Update(const Context& context) {
     const auto response = (auth.*Kind::kPut)(request);
     refusal = response.status();
     if (!absl::IsFailedPrecondition(refusal))
-      return Report(context, edit.confirmation(), Kind::kKind, "updated", response);
+      return ReportEdit(context, edit, request, "updated", response);
   }
 }
 
@@ -235,10 +256,11 @@ std::string GrantTable(const std::vector<Role>& roles) {
 }  // namespace
 
 int RoleCreate(const Context& context) { return Create<Roles>(context); }
-int RoleUpdate(const Context& context) { return Update<Roles>(context); }
+int RoleUpdate(const Context& context) { return Update<Roles>(context, "--allow or --remove"); }
 int RoleDelete(const Context& context) { return Delete<Roles>(context); }
 int UserCreate(const Context& context) { return Create<Users>(context); }
-int UserUpdate(const Context& context) { return Update<Users>(context); }
+int UserUpdate(const Context& context) { return Update<Users>(context, "--role or --remove"); }
+int UserLimit(const Context& context) { return Update<Users>(context, "--operations or --bytes"); }
 int UserDelete(const Context& context) { return Delete<Users>(context); }
 
 int RoleLs(const Context& context) {
@@ -263,6 +285,7 @@ int UserLs(const Context& context) {
     return Columns()
         .Add("USER", "name", user.name())
         .Add("ROLES", "roles", user.roles())
+        .Add("LIMIT", "limit", LimitJson(user.limit()), LimitText(user.limit()))
         .Field("revision", user.revision());
   });
   if (!context.line.operands().empty()) {
