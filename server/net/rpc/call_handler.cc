@@ -144,6 +144,7 @@ bool CallHandler::HoldIfLimited(absl::Cord* request) {
           ? limit_->OfferPipeline(Now(), std::move(*request))
           : limit_->Offer(Now(), std::move(*request), shape_ == CallShape::kServerStream);
   Count({.limited = outcome.delayed + outcome.refused});
+  if (outcome.delayed > 0) stream_->ReleaseRoom();
   if (outcome.refused == 0) return true;
   // An operator has asked for these refusals, so they are neither errors nor troubles.
   if (shape_ == CallShape::kPipeline) {

@@ -133,6 +133,9 @@ class ServerStream : public ListedStream<ServerStream>,
   std::optional<absl::Cord> TakeFirstRequest();
   // Does the same once the client has ended its side. A second request finishes the stream.
   std::optional<absl::Cord> TakeOnlyRequest();
+  // Says that something else bounds the memory of the request that was taken, so that at the port
+  // of a keyspace others need not wait for its room.
+  void ReleaseRoom() { call_room.reset(); }
   // Asks for a call of the handler's Advance.
   void Resume();
   // Asks for one soon after `at`, instead of the time that was named before.
