@@ -110,12 +110,12 @@ class BackupsTest(SecurityCase):
         source, target = self.new_secret_cluster(1), self.new_secret_cluster(1)
         source.found()
         target.found()
-        source.application("web")
+        source.application("web", "--operations=500")
         source.rasputin("backup", source.home / "series", "--keep=1")
         (saved,) = (source.home / "series").iterdir()
         self.assertTrue((saved / "taken-by").exists())
         target.rasputin("restore", saved, "--with-rights")
-        self.assertIn("web", target.rasputin("user", "ls"))
+        self.assertRegex(target.rasputin("user", "ls"), "web +web +500 operations/s")
 
     def test_a_report_of_many_collections_is_cut_and_still_covers_them(self) -> None:
         names = [f"di-{number}" for number in range(3000)]
