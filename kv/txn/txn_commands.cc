@@ -326,12 +326,15 @@ bool AddsData(Operation operation, const absl::Cord& body) {
          std::any_of(whole->otherwise().begin(), whole->otherwise().end(), Stores);
 }
 
-const Lock* Claims::BlockerIn(const LockTable& locks, uint64_t version) const {
+const Lock* Claims::BlockerIn(const LockTable& locks, uint64_t version,
+                              const Claim** blocked) const {
   for (const Claim& claim : claims) {
     const Lock* lock = only.has_value()
                            ? locks.PrimaryOfRequest(claim.key, only->client_id, only->sequence)
                            : BlockerOf(locks, claim.kind, claim.key, claim.end, version, except);
-    if (lock != nullptr && !(lock->attempt == except)) return lock;
+    if (lock == nullptr || lock->attempt == except) continue;
+    if (blocked != nullptr) *blocked = &claim;
+    return lock;
   }
   return nullptr;
 }

@@ -56,8 +56,10 @@ struct Claims {
   // If this is set, only the primary's lock of this request is in the way, and nothing is written.
   std::optional<RequestId> only;
 
-  // Returns a lock for which the request would be answered kLocked at `version`, or null.
-  const Lock* BlockerIn(const LockTable& locks, uint64_t version) const;
+  // Returns a lock for which the request would be answered kLocked at `version`, or null. It
+  // sets `blocked` to the claim that has met the lock.
+  const Lock* BlockerIn(const LockTable& locks, uint64_t version,
+                        const Claim** blocked = nullptr) const;
 };
 
 // Returns the claims of kCommit, kTxnRead and of a kPrepare that waits. Other requests have none.

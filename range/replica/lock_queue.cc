@@ -10,6 +10,8 @@
 #include "absl/strings/str_cat.h"
 #include "range/replica/refusals.h"
 #include "range/replica/request_claims.h"
+#include "range/types/descriptor.h"
+#include "rasputin/storage/v1/txn.pb.h"
 
 namespace rasputin::range {
 namespace {
@@ -46,7 +48,7 @@ void LockQueue::Submit(Instant now, PendingRequest write, Proceed proceed,
     MakeYield(&request.pending.request.body);
     proceed(std::move(request.pending));
   } else {
-    Insert(std::move(request), answers);
+    Insert(now, std::move(request), answers);
   }
 }
 
@@ -55,7 +57,7 @@ void LockQueue::Add(Instant now, PendingRequest pending, std::vector<Answer>* an
   Waiting request{std::move(pending), std::move(claims)};
   HoldsUp(now, &request, waiting_.begin());  // This reports the lock.
   if (GivesWay(&request)) OnChange();
-  Insert(std::move(request), answers);
+  Insert(now, std::move(request), answers);
 }
 
 LockQueue::Place LockQueue::FirstOvertaken(const std::vector<kv::Claim>& locks, Place place) const {
@@ -64,19 +66,20 @@ LockQueue::Place LockQueue::FirstOvertaken(const std::vector<kv::Claim>& locks, 
   });
 }
 
-void LockQueue::Insert(Waiting request, std::vector<Answer>* answers) {
+void LockQueue::Insert(Instant now, Waiting request, std::vector<Answer>* answers) {
   PendingRequest& pending = request.pending;
   request.bytes = kBytesPerRequest + pending.request.body.size();
   for (const kv::Claim& claim : request.claims.claims) {
     request.bytes += sizeof(claim) + claim.key.size() + claim.end.size();
   }
   if (waiting_.size() >= kRequestsOfRangeMax || totals_->bytes >= kBytesOfStoreMax) {
-    answers->push_back({pending.request.completion, RefuseLocked(kFullRetryAfter)});
+    answers->push_back({pending.request.completion, Refusal(request, kFullRetryAfter)});
     return;
   }
   totals_->bytes += request.bytes;
   if (!std::exchange(pending.has_waited, true)) ++totals_->begun;
   pending.request.completion->OnWaiting();
+  pending.request.completion->OnPhase(now, Phase::kLocks);
   due_ = std::min(due_, pending.waits_until);
   auto place = waiting_.end();
   while (place != waiting_.begin() && std::prev(place)->pending.arrived > pending.arrived) --place;
@@ -131,6 +134,25 @@ bool LockQueue::GivesWay(Waiting* request) {
   return request->behind_rank < *request->lowest_rank_awaited;
 }
 
+Response LockQueue::Refusal(const Waiting& request, consensus::Duration retry_after) const {
+  Response refusal = RefuseLocked(retry_after);
+  // A scan claims the key of the lock itself, which is not its own.
+  if (request.pending.request.operation == Operation::kScan) return refusal;
+  const kv::Claims& claims = request.claims;
+  const kv::Claim* blocked = claims.claims.size() == 1 ? &claims.claims.front() : nullptr;
+  claims.BlockerIn(expected_, scope_->floor, &blocked);
+  if (scope_->locks != nullptr) claims.BlockerIn(*scope_->locks, scope_->floor, &blocked);
+  if (blocked == nullptr) return refusal;
+  storage::v1::TxnComparison place;
+  place.set_key(CollectionPrefix(scope_->collection_id) + blocked->key);
+  if (blocked->kind == kv::LockKind::kInterval) {
+    const uint64_t collection = scope_->collection_id + (blocked->end.empty() ? 1 : 0);
+    place.mutable_interval()->set_end(CollectionPrefix(collection) + blocked->end);
+  }
+  refusal.body = place.SerializeAsString();
+  return refusal;
+}
+
 void LockQueue::Release(Waiting request, Proceed proceed) {
   const bool locks = request.pending.request.operation == Operation::kPrepare;
   const std::optional<consensus::LogPosition> position = proceed(std::move(request.pending));
@@ -173,7 +195,7 @@ void LockQueue::Run(Instant now, Generation generation, Proceed proceed,
     }
     totals_->bytes -= it->bytes;
     if (late) {
-      answers->push_back({pending.request.completion, RefuseLocked()});
+      answers->push_back({pending.request.completion, Refusal(*it, {})});
     } else if (held) {
       MakeYield(&it->pending.request.body);
       proceed(std::move(it->pending));

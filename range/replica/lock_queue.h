@@ -77,8 +77,10 @@ class LockQueue {
   bool HoldsUpClose(consensus::Instant now, uint64_t version);
   // Returns the first request in front of `place` that these locks would block, or else `place`.
   Place FirstOvertaken(const std::vector<kv::Claim>& locks, Place place) const;
+  // Returns kLocked, with the key or interval of the request that is held up.
+  Response Refusal(const Waiting& request, consensus::Duration retry_after) const;
   void Release(Waiting request, Proceed proceed);
-  void Insert(Waiting request, std::vector<Answer>* answers);
+  void Insert(consensus::Instant now, Waiting request, std::vector<Answer>* answers);
 
   const kv::RangeScope* const scope_;
   StaleLocks* const stale_;

@@ -18,6 +18,7 @@
 #include "consensus/core/types.h"
 #include "consensus/wire/forward_request.h"
 #include "kv/format/command.h"
+#include "range/types/phase.h"
 #include "rasputin/type/v1/range.pb.h"
 
 namespace rasputin::range {
@@ -44,6 +45,8 @@ enum class Outcome : uint8_t {
   kDeadlineExceeded = 11,  // The request was not executed.
   kDataLoss = 12,          // The replica is damaged [H-18].
   // After these three the request was not executed.
+  // With kLocked, `body` may name the request's own key or interval that was held up. It is a
+  // storage.v1.TxnComparison with nothing but these full keys.
   kLocked = 13,        // It has waited for a lock for a while, and may be sent again.
   kHistoryGone = 14,   // `body` holds the horizon as 8 bytes, big-endian.
   kClocksDiffer = 15,  // A version is too far ahead of the leader's clock.
@@ -78,6 +81,8 @@ class Completion {
   // Reports, before Done and perhaps more than once, that the request waits for something other
   // than the store's own work, such as a lock. The store then bounds its memory.
   virtual void OnWaiting() {}
+  // Reports, before Done, what the request waits for from now on. Until then it awaits admission.
+  virtual void OnPhase(consensus::Instant /*now*/, Phase /*phase*/) {}
 
  protected:
   ~Completion() = default;

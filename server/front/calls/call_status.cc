@@ -19,8 +19,9 @@ using rasputin::v1::ErrorReason;
 
 namespace {
 
-// A range whose two bounds together exceed this is left out of the detail. By default gRPC clients
-// refuse trailers over 8 KiB, and would lose the error with them. In base64 this limit is 2.7 KiB.
+// A range is left out of the detail if its bounds and the keys of a conflict together exceed this.
+// By default gRPC clients refuse trailers over 8 KiB, and would lose the error with them. In base64
+// this limit is 2.7 KiB.
 constexpr size_t kDetailKeyBytesMax = 2 << 10;
 constexpr int64_t kNanosPerSecond = 1'000'000'000;
 
@@ -51,13 +52,15 @@ const char* DefaultMessage(ErrorReason reason) {
   }
 }
 
-ErrorDetail DetailOf(const RangeAnswer& answer, ErrorReason reason, const api::Router& router) {
+ErrorDetail DetailOf(const RangeAnswer& answer, ErrorReason reason, const api::Router& router,
+                     const std::optional<rasputin::v1::ConflictKey>& conflict) {
   ErrorDetail detail;
   detail.set_reason(reason);
+  if (conflict.has_value()) *detail.mutable_conflict() = *conflict;
   if (answer.range.IsSet()) {
     // The range is included whole or not at all. Without its bounds it would seem to hold all keys.
     const auto* range = router.Find(answer.range.value());
-    if (range != nullptr && FitsDetail(*range)) *detail.mutable_range() = *range;
+    if (range != nullptr && FitsDetail(*range, detail)) *detail.mutable_range() = *range;
     const uint64_t leader = answer.response.leader_store.IsSet()
                                 ? answer.response.leader_store.value()
                                 : router.Leader(answer.range.value());
@@ -136,7 +139,8 @@ CodeAndReason ClassifyOutcome(Outcome outcome, bool unreachable) {
   LOG(FATAL) << "an outcome without a code: " << static_cast<int>(outcome);
 }
 
-google::rpc::Status ToRpcStatus(const RangeAnswer& answer, const api::Router& router) {
+google::rpc::Status ToRpcStatus(const RangeAnswer& answer, const api::Router& router,
+                                const std::optional<rasputin::v1::ConflictKey>& conflict) {
   CHECK(answer.response.outcome != Outcome::kOk);
   const bool is_replaced =
       answer.outcome() == Outcome::kNotFound && answer.response.reason == api::Reason::kReplaced;
@@ -146,11 +150,13 @@ google::rpc::Status ToRpcStatus(const RangeAnswer& answer, const api::Router& ro
   // An unknown outcome may quote the refusal of one range, which does not hold for the whole call.
   if (answer.response.outcome == Outcome::kOutcomeUnknown)
     message = message.substr(0, message.find("; not executed"));
-  return MakeStatus(as.code, DetailOf(answer, as.reason, router), message);
+  return MakeStatus(as.code, DetailOf(answer, as.reason, router, conflict), message);
 }
 
-CallResult ToCallResult(const RangeAnswer& answer, const api::Router& router) {
-  if (answer.response.outcome != Outcome::kOk) return FromStatus(ToRpcStatus(answer, router));
+CallResult ToCallResult(const RangeAnswer& answer, const api::Router& router,
+                        const std::optional<rasputin::v1::ConflictKey>& conflict) {
+  if (answer.response.outcome != Outcome::kOk)
+    return FromStatus(ToRpcStatus(answer, router, conflict));
   CallResult result;
   result.body = answer.response.body;
   return result;
@@ -183,8 +189,9 @@ CallResult RefuseOtherHistory(std::string message) {
                     std::move(message));
 }
 
-bool FitsDetail(const range::RangeDescriptor& range) {
-  return range.start_key().size() + range.end_key().size() <= kDetailKeyBytesMax;
+bool FitsDetail(const range::RangeDescriptor& range, const ErrorDetail& detail) {
+  const size_t conflict_bytes = detail.conflict().key().size() + detail.conflict().end().size();
+  return range.start_key().size() + range.end_key().size() + conflict_bytes <= kDetailKeyBytesMax;
 }
 
 }  // namespace rasputin::server

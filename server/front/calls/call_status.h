@@ -7,6 +7,7 @@
 
 #include <glog/logging.h>
 
+#include <optional>
 #include <string>
 #include <utility>
 
@@ -44,10 +45,13 @@ struct CodeAndReason {
 CodeAndReason ClassifyOutcome(range::Outcome outcome, bool unreachable);
 
 // Turns a range's answer into the result of a call. A body is passed on unchanged. An error names
-// the range and its leader, as far as `router` knows them.
-CallResult ToCallResult(const RangeAnswer& answer, const api::Router& router);
+// the range and its leader, as far as `router` knows them, and `conflict` (conflict_key.h).
+CallResult ToCallResult(const RangeAnswer& answer, const api::Router& router,
+                        const std::optional<rasputin::v1::ConflictKey>& conflict = std::nullopt);
 // Returns the error for one operation of a batch. The outcome must not be kOk.
-google::rpc::Status ToRpcStatus(const RangeAnswer& answer, const api::Router& router);
+google::rpc::Status ToRpcStatus(
+    const RangeAnswer& answer, const api::Router& router,
+    const std::optional<rasputin::v1::ConflictKey>& conflict = std::nullopt);
 
 // Returns an error that the front end has found itself.
 CallResult RefuseCall(absl::StatusCode code, rasputin::v1::ErrorReason reason, std::string message);
@@ -59,8 +63,8 @@ CallResult RefusePrecondition(std::string message);
 // Refuses a position or a call that belongs to another history [T-41].
 CallResult RefuseOtherHistory(std::string message);
 
-// Returns false if the bounds of the range are too long for an ErrorDetail.
-bool FitsDetail(const range::RangeDescriptor& range);
+// Returns false if the bounds of the range are too long beside the other keys of the detail.
+bool FitsDetail(const range::RangeDescriptor& range, const rasputin::v1::ErrorDetail& detail);
 
 }  // namespace rasputin::server
 

@@ -5,6 +5,7 @@
 #include <gtest/gtest.h>
 
 #include "api/route/router.h"
+#include "server/front/calls/conflict_key.h"
 
 namespace rasputin::server {
 namespace {
@@ -69,6 +70,26 @@ TEST_F(CallStatusTest, ARangeWithLongBoundsIsLeftOutAsAWhole) {
 TEST_F(CallStatusTest, BoundsOfTwoKibibytesTogetherAreKept) {
   EXPECT_TRUE(DetailWith("", std::string(2048, 'k')).has_range());
   EXPECT_FALSE(DetailWith("a", std::string(2048, 'l')).has_range());
+}
+
+TEST_F(CallStatusTest, TheKeysOfAConflictDisplaceTheRangeAndCanBeRemoved) {
+  EXPECT_TRUE(DetailWith("a", std::string(2000, 'k')).has_range());
+  RangeAnswer answer = RefusedAnswer(range::Outcome::kLocked, "");
+  answer.range = consensus::RangeId(2);
+  const std::string key(8 << 10, 'k');
+  CallResult result = ToCallResult(answer, router_, ConflictIn(std::string(255, 'c'), key, key));
+  EXPECT_LT(result.details.size() * 4 / 3 + result.message.size(), kTrailerBytesMax / 2);
+  const auto parse = [&result] {
+    google::rpc::Status status;
+    rasputin::v1::ErrorDetail detail;
+    EXPECT_TRUE(status.ParseFromString(result.details) && status.details(0).UnpackTo(&detail));
+    return detail;
+  };
+  EXPECT_FALSE(parse().has_range());
+  EXPECT_EQ(parse().conflict().end(), key.substr(0, 1024));
+  ForgetConflictKey(&result.details);
+  EXPECT_FALSE(parse().has_conflict());
+  EXPECT_EQ(parse().reason(), rasputin::v1::ERROR_REASON_CONFLICT);
 }
 
 }  // namespace

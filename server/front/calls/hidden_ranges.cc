@@ -23,7 +23,7 @@ void HideInDetail(const Caller* caller, const api::Router& router, std::string* 
   if (!parsed.has_range()) return;
   // The bounds of a grant may be longer than those of the range.
   range::RangeDescriptor* range = parsed.mutable_range();
-  if (!CutRange(caller, router, range) || !FitsDetail(*range)) parsed.clear_range();
+  if (!CutRange(caller, router, range) || !FitsDetail(*range, parsed)) parsed.clear_range();
   CHECK(parsed.SerializeToString(detail));
 }
 

@@ -190,7 +190,8 @@ std::optional<Duration> Watches::OnFailure(Watch* watch, Piece* piece, RangeAnsw
     if (piece->answered) return std::nullopt;
   }
   if (unavailable && failure.outcome() == Outcome::kDeadlineExceeded) {
-    failure = RefusedAnswer(Outcome::kNotLeader, {});
+    failure = RefusedAnswer(failure.outcome(), failure.response.message);
+    Restate(Outcome::kNotLeader, "", &failure.response);
   }
   watch->EndWith(std::move(failure));
   return std::nullopt;

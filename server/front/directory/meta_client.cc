@@ -44,10 +44,11 @@ bool TimedOut(const ClockReading& now, Instant ends, const RangeAnswer& answer) 
   return IsNotExecuted(answer.response.outcome) && now.boot + kRetryAfterMax >= ends;
 }
 
-RangeAnswer DirectoryIsLate() {
-  return RefusedAnswer(Outcome::kNotLeader,
-                       absl::StrCat("the directory (range 1) did not answer in time: ",
-                                    api::PhraseOf(api::Reason::kNoMajority)));
+RangeAnswer DirectoryIsLate(const ClockReading& now, const Dispatcher& dispatcher) {
+  RangeAnswer late = RefusedAnswer(Outcome::kNotLeader,
+                                   "the directory (range 1) did not answer in time: try again");
+  dispatcher.ExplainFailure(now, &late);
+  return late;
 }
 
 const RangeDescriptor* RangeHolding(const storage::v1::MetaQueryResult& result,
@@ -222,8 +223,10 @@ Task<AnswerOr<Collection>> MetaClient::FindCollection(std::string name, Instant 
   if (name.empty()) name = kDefaultCollection;
   if (const Collection* known = router_->FindCollection(name)) co_return *known;
   while (true) {
+    dispatcher_->Mark(range::Phase::kRouting);
     const auto read = co_await collection_reads_.Join(name, ShareCollection(name), deadline);
-    if (read == nullptr) co_return DirectoryIsLate();
+    if (read == nullptr) co_return DirectoryIsLate(now(), *dispatcher_);
+    if (read->answer.ok()) dispatcher_->Mark(range::Phase::kOther);
     // The read may have begun before a swap or a loss that this node knows by now.
     const api::Router::Standing standing = router_->StandingOf(read->answer->id());
     const bool is_overtaken =
@@ -309,8 +312,10 @@ Task<AnswerOr<RangeDescriptor>> MetaClient::LookUp(std::string full_key, Instant
                                                    bool repeats) {
   const std::monostate any_key;
   while (true) {
+    dispatcher_->Mark(range::Phase::kRouting);
     const auto read = co_await lookups_.Join(any_key, ShareLookup(full_key), deadline);
-    if (read == nullptr) co_return DirectoryIsLate();
+    if (read == nullptr) co_return DirectoryIsLate(now(), *dispatcher_);
+    if (read->answer.ok()) dispatcher_->Mark(range::Phase::kOther);
     const RangeDescriptor* known = router_->Locate(full_key);
     if (known == nullptr) known = RangeHolding(*read->answer, full_key);
     if (known != nullptr) co_return *known;

@@ -54,10 +54,8 @@ RangeCall CloseCall(const storage::v1::CloseCommand& command, std::string full_k
 
 AnswerOr<storage::v1::CloseResult> ReadCloseResult(RangeAnswer answer) {
   answer.maybe_executed = false;
-  if (answer.outcome() == Outcome::kOutcomeUnknown) {
-    answer.response.outcome = Outcome::kNotLeader;
-    answer.response.message = "the range did not answer in time: try again";
-  }
+  if (answer.outcome() == Outcome::kOutcomeUnknown)
+    Restate(Outcome::kNotLeader, "the range did not answer in time: try again", &answer.response);
   return DecodeAnswer<storage::v1::CloseResult>(std::move(answer));
 }
 

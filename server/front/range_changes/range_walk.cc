@@ -49,9 +49,9 @@ Task<> RangeWalk::Cover(RangeCall call, std::string end,
     if (!answers->ok()) co_return;
     // The command may be repeated, so its caller need not learn that it may have been executed.
     if (answer.outcome() == range::Outcome::kOutcomeUnknown) {
-      answer.response = range::Refuse(
-          range::Outcome::kNotLeader,
-          "a range of the collection has not answered: see `rasputin doctor`, and try again");
+      Restate(range::Outcome::kNotLeader,
+              "a range of the collection has not answered: see `rasputin doctor`, and try again",
+              &answer.response);
     }
     if (!answer.ok()) {
       *answers = AnswerOr<std::vector<std::string>>(std::move(answer));

@@ -8,17 +8,17 @@
 #include <chrono>
 #include <optional>
 
-#include "absl/strings/str_cat.h"
 #include "api/route/full_key.h"
-#include "api/text/reason.h"
 #include "range/types/paced.h"
 #include "server/front/admission/admission.h"
 #include "server/front/routing/fence_check.h"
+#include "server/front/routing/majority_check.h"
 
 namespace rasputin::server {
 
 using api::Failure;
 using range::Outcome;
+using range::Phase;
 using range::Response;
 
 namespace {
@@ -66,7 +66,7 @@ bool SharesPolls(const RangeCall& call) {
 
 Dispatcher::Dispatcher(const FrontOptions& options, const FrontPorts& ports, Scheduler* scheduler,
                        Admission* admission, api::Router* router, FrontCounters* counters,
-                       StoreRequestHandler* handler, Lookup lookup)
+                       StoreRequestHandler* handler, Lookup lookup, StepReporter::Sink steps)
     : options_(options),
       scheduler_(scheduler),
       self_(ports.store->manifest().store_id()),
@@ -78,12 +78,20 @@ Dispatcher::Dispatcher(const FrontOptions& options, const FrontPorts& ports, Sch
       reach_(self_, options.attempt_wait / 2, router),
       peers_(options.attempt_wait, ports.peers, &reach_, &ids_),
       local_(admission, handler, &ids_),
+      steps_(&local_, std::move(steps)),
       receiver_(self_, router, ports.store, ports.peers, handler, &local_, &peers_),
       chooser_(self_, router, &reach_, &peers_),
       patience_(router, ports.store, &reach_),
-      calls_(options.parked_requests_max, options.parked_bytes_max) {}
+      calls_(
+          options.parked_requests_max, options.parked_bytes_max,
+          [this](const ClockReading& now, RangeAnswer* answer) { ExplainFailure(now, answer); }) {}
 
 Dispatcher::~Dispatcher() = default;
+
+// A node that stops loses its peers, and has a better explanation.
+void Dispatcher::ExplainFailure(const ClockReading& now, RangeAnswer* answer) const {
+  if (!stopping_) MajorityCheck(self_, router_, store_, &reach_).Explain(now, answer);
+}
 
 Promise<RangeAnswer> Dispatcher::Post(RangeCall&& call) {
   Promise<RangeAnswer> answer(scheduler_);
@@ -101,9 +109,11 @@ void Dispatcher::Send(const ClockReading& now, RangeCall call, Done done,
   CHECK(call.deadline < Instant::max()) << "every request ends";
   const uint64_t id = ids_.Next();
   call.renames = std::min({call.renames, scheduler_->stamp(), router_->renames()});
+  if (call.callers.empty() && scheduler_->call() != 0) call.callers.push_back(scheduler_->call());
   PendingCall* pending = calls_.Add(id, std::move(call), std::move(done),
                                     api::Backoff(options_.retry, options_.seed ^ id));
   pending->began = now.boot;
+  pending->phases.Begin(now.boot);
   if (pending->call.patient_until != Instant::min()) {
     Patience::Begin(now, &pending->call);
     Prolong(now, pending);  // The call may have used up its time in a queue.
@@ -180,6 +190,7 @@ void Dispatcher::SendTo(const ClockReading& now, PendingCall* pending, StoreId s
   CHECK(!pending->parked) << "a parked call is sent only after its timer";
   pending->route.next_hop = store;
   pending->sent_at = now.boot;
+  pending->phases.BeginAttempt(now.boot);
   pending->state = PendingCall::State::kSent;
   if (store != self_) return ForwardTo(now, pending, store);
   const LocalAttempts::Ticket ticket = local_.Submit(now, pending->id, pending->call);
@@ -234,8 +245,7 @@ void Dispatcher::LookUp(PendingCall* pending) {
             if (range != nullptr) return TrySend(when, waiting, range);
             Response none;
             none.outcome = Outcome::kNotLeader;
-            none.message = absl::StrCat("the directory (range 1) has no leader: ",
-                                        api::PhraseOf(api::Reason::kNoMajority));
+            none.message = "the directory (range 1) has no leader at the moment: try again";
             OnFailure(when, waiting, Failure::kNoRoute, false, std::move(none));
           });
 }
@@ -247,10 +257,13 @@ void Dispatcher::OnForward(const ClockReading& now, StoreId from, ForwardRequest
 void Dispatcher::OnLocalAnswer(const ClockReading& now, LocalAttempts::Origin* origin,
                                Response&& response) {
   if (origin->forwarded.has_value()) {
-    return receiver_.OnLocalAnswer(now, &*origin->forwarded, std::move(response));
+    return receiver_.OnLocalAnswer(now, origin, std::move(response));
   }
   PendingCall* pending = calls_.Find(origin->call_id);
   if (pending == nullptr || pending->attempt_id != origin->attempt_id) return;
+  if (now.boot - pending->sent_at >= range::kPhasesReportedFrom) {
+    pending->phases.OnReport(now.boot, origin->phases.Read(now.boot));
+  }
   OnAnswer(now, pending, self_, std::move(response));
 }
 
@@ -260,6 +273,10 @@ void Dispatcher::OnForwardReply(const ClockReading& now, StoreId from, ForwardRe
   if (sent->is_relayed()) return receiver_.OnRelayAnswered(*sent, std::move(reply));
   PendingCall* pending = calls_.Find(sent->call_id);
   if (pending == nullptr) return;
+  const uint64_t attempt_id = sent->is_attempt() ? reply.id : sent->inquires_about;
+  if (reply.phases.has_value() && pending->attempt_id == attempt_id) {
+    pending->phases.OnReport(now.boot, *reply.phases);
+  }
   if (sent->is_attempt()) {
     if (pending->attempt_id == reply.id) OnAnswer(now, pending, from, std::move(reply.response));
   } else if (pending->attempt_id == sent->inquires_about) {
@@ -420,6 +437,7 @@ void Dispatcher::OnOverloaded(const ClockReading& now, PendingCall* pending, Res
 
 void Dispatcher::Enqueue(const ClockReading& now, PendingCall* pending, Response refusal) {
   pending->unreachable = pending->is_released = false;
+  pending->phases.Enter(now.boot, Phase::kAdmission);
   const Instant until = OverloadQueues::EndOfWait(*pending);
   if (stopping_ || now.boot >= until || !calls_.Park(pending, options_.queued_requests_max)) {
     return calls_.Finish(pending, std::move(refusal));
@@ -432,6 +450,9 @@ void Dispatcher::Enqueue(const ClockReading& now, PendingCall* pending, Response
 
 // The store has waited already, or says how long to wait. So there is no backoff.
 void Dispatcher::OnHeldUp(const ClockReading& now, PendingCall* pending, Response response) {
+  pending->phases.Rename(response.outcome == Outcome::kLocked         ? Phase::kLocks
+                         : response.outcome == Outcome::kClocksDiffer ? Phase::kOther
+                                                                      : Phase::kAdmission);
   pending->unreachable = false;
   Prolong(now, pending);
   const Duration pause = std::max(response.retry_after, kHeldUpPauseMin);
@@ -469,6 +490,7 @@ void Dispatcher::OnFailure(const ClockReading& now, PendingCall* pending, Failur
   ++counters_->retries;
   pending->last_failure = std::move(response);
   pending->state = PendingCall::State::kBackingOff;
+  pending->phases.Rename(failure == Failure::kOverloaded ? Phase::kAdmission : Phase::kRouting);
   // Only a replica hears of a new leader (OnNewLeader). Other nodes have to ask more often.
   const range::RangeDescriptor* range = router_->Find(pending->call.range.value());
   const bool must_ask = failure != Failure::kOverloaded && range != nullptr &&
@@ -609,6 +631,7 @@ bool Dispatcher::Run(const ClockReading& now) {
   const auto take_answer = [this, &now](LocalAttempts::Origin* origin, Response&& response) {
     OnLocalAnswer(now, origin, std::move(response));
   };
+  const auto report = [&](const PendingCall& pending) { steps_.OnFinished(now.boot, pending); };
   bool worked = false;
   if (!newly_led_.empty()) WakeNewlyLed(now);
   for (PendingCall* probe : queues_.TakeProbes(now.boot)) calls_.Hasten(probe, now.boot);
@@ -619,7 +642,7 @@ bool Dispatcher::Run(const ClockReading& now) {
       worked = true;
     }
     worked |= peers_.Expire(now);
-    const bool delivered = calls_.Deliver(now);
+    const bool delivered = calls_.Deliver(now, report);
     if (!answered && !delivered) return worked;
     worked = true;
   }
@@ -628,6 +651,13 @@ bool Dispatcher::Run(const ClockReading& now) {
 Instant Dispatcher::NextDeadline() const {
   if (local_.HasAnswers() || !newly_led_.empty()) return Instant::min();
   return std::min({calls_.NextDeadline(), peers_.NextDeadline(), queues_.NextDeadline()});
+}
+
+void Dispatcher::Mark(Phase phase, absl::string_view full_key) const {
+  if (scheduler_->call() == 0) return;
+  CallStep mark = CallStep::Mark(scheduler_->now().boot, phase);
+  mark.key = full_key;
+  steps_.Mark(scheduler_->call(), mark);
 }
 
 void Dispatcher::CountWaits(const ClockReading& now, WaitTally* tally) const {

@@ -36,6 +36,7 @@
 #include "server/front/routing/peer_requests.h"
 #include "server/front/routing/pending_calls.h"
 #include "server/front/routing/range_call.h"
+#include "server/front/routing/step_reporter.h"
 #include "server/front/routing/store_chooser.h"
 #include "server/front/routing/store_request_handler.h"
 #include "server/front/tasks/scheduler.h"
@@ -58,7 +59,7 @@ class Dispatcher {
   // All pointers must outlive the dispatcher. Requests reach the local store through `admission`.
   Dispatcher(const FrontOptions& options, const FrontPorts& ports, Scheduler* scheduler,
              Admission* admission, api::Router* router, FrontCounters* counters,
-             StoreRequestHandler* handler, Lookup lookup);
+             StoreRequestHandler* handler, Lookup lookup, StepReporter::Sink steps);
   Dispatcher(const Dispatcher&) = delete;
   ~Dispatcher();
 
@@ -93,8 +94,18 @@ class Dispatcher {
   bool Run(const ClockReading& now);
   Instant NextDeadline() const;
 
+  // Tells the calls of clients where their unfinished requests are. It is for a call that is slow,
+  // and is about to end without them.
+  void ReportUnderWay(const ClockReading& now) { steps_.ReportUnderWay(now.boot, calls_); }
+  // Says what the call of the running task waits for from now on, besides its requests. `full_key`
+  // is its first key, or empty.
+  void Mark(range::Phase phase, absl::string_view full_key = {}) const;
+
   // Counts the calls to ranges that are held up.
   void CountWaits(const ClockReading& now, WaitTally* tally) const;
+
+  // See MajorityCheck::Explain. The answers of the dispatcher itself have passed it already.
+  void ExplainFailure(const ClockReading& now, RangeAnswer* answer) const;
 
   StoreId self() const { return self_; }
 
@@ -146,6 +157,7 @@ class Dispatcher {
   PeerReach reach_;
   PeerRequests peers_;
   LocalAttempts local_;
+  StepReporter steps_;
   ForwardReceiver receiver_;
   StoreChooser chooser_;
   const Patience patience_;

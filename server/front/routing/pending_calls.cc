@@ -168,7 +168,6 @@ void PendingCalls::Finish(PendingCall* pending, Response response) {
   CHECK(!pending->is_queued) << "a queue would keep a call that has ended";
   Unpark(pending);
   Finished& finished = finished_.emplace_back();
-  finished.done = std::move(pending->done);
   RangeAnswer& answer = finished.answer;
   answer.maybe_executed = pending->call.maybe_executed;
   answer.must_split = pending->must_split;
@@ -190,14 +189,22 @@ void PendingCalls::Finish(PendingCall* pending, Response response) {
     }
   }
   answer.response = std::move(response);
+  finished.range_has_failed = !answer.ok() && pending->call.kind == ForwardKind::kRange;
   if (pending->timer.has_value()) due_.erase(*pending->timer);
-  calls_.erase(pending->id);
+  finished.pending = std::move(calls_.extract(pending->id).mapped());
 }
 
-bool PendingCalls::Deliver(const ClockReading& now) {
+bool PendingCalls::Deliver(const ClockReading& now,
+                           absl::FunctionRef<void(const PendingCall&)> before) {
   if (finished_.empty()) return false;
   std::vector<Finished> finished = std::exchange(finished_, std::move(spare_finished_));
-  for (Finished& one : finished) one.done(now, std::move(one.answer));
+  for (Finished& one : finished) {
+    if (one.range_has_failed && explain_ != nullptr) explain_(now, &one.answer);
+    before(*one.pending);
+    const PendingCall::Done done = std::move(one.pending->done);
+    one.pending.reset();
+    done(now, std::move(one.answer));
+  }
   finished.clear();
   spare_finished_ = std::move(finished);
   return true;

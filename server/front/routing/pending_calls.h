@@ -19,9 +19,11 @@
 #include <vector>
 
 #include "absl/container/flat_hash_map.h"
+#include "absl/functional/function_ref.h"
 #include "api/route/retry_policy.h"
 #include "server/front/ports/ports.h"
 #include "server/front/routing/range_call.h"
+#include "server/front/routing/request_phases.h"
 #include "server/front/routing/store_chooser.h"
 
 namespace rasputin::server {
@@ -52,6 +54,7 @@ struct PendingCall {
   CallRoute route;
   Instant began;
   Instant sent_at;
+  RequestPhases phases;
   // These two are valid for an attempt at another store. It is given up at `silent_at`, unless an
   // inquiry shows that it is under way. `inquire_at` is max while the inquiry is unanswered.
   Instant silent_at;
@@ -74,9 +77,14 @@ struct PendingCall {
 
 class PendingCalls {
  public:
+  using Explain = std::function<void(const ClockReading& now, RangeAnswer* failure)>;
+
   // The limits apply to the parked calls of each collection; see FrontOptions.
-  PendingCalls(uint64_t parked_requests_max, uint64_t parked_bytes_max)
-      : parked_requests_max_(parked_requests_max), parked_bytes_max_(parked_bytes_max) {}
+  // `explain` may reword the failure of a call to a range, before that is delivered.
+  PendingCalls(uint64_t parked_requests_max, uint64_t parked_bytes_max, Explain explain = nullptr)
+      : parked_requests_max_(parked_requests_max),
+        parked_bytes_max_(parked_bytes_max),
+        explain_(std::move(explain)) {}
 
   // The id must be new. The caller must set the timer of the call, which lives until Finish.
   PendingCall* Add(uint64_t id, RangeCall&& call, PendingCall::Done&& done, api::Backoff backoff);
@@ -104,11 +112,13 @@ class PendingCalls {
   // Does nothing unless the call is parked.
   void Unpark(PendingCall* pending);
 
-  // Destroys the call, and keeps its answer for Deliver.
+  // Ends the call, and keeps its answer for Deliver.
   void Finish(PendingCall* pending, range::Response response);
   // Gives the answers to their callers, and returns true if there were any. Calls that finish
-  // meanwhile wait for the next time.
-  bool Deliver(const ClockReading& now);
+  // meanwhile wait for the next time. `before` gets a last look at each call.
+  bool Deliver(
+      const ClockReading& now,
+      absl::FunctionRef<void(const PendingCall&)> before = [](const PendingCall&) {});
 
   // Counts the calls to ranges that are held up.
   void CountWaits(const ClockReading& now, WaitTally* tally) const;
@@ -119,12 +129,14 @@ class PendingCalls {
     uint64_t bytes = 0;
   };
   struct Finished {
-    PendingCall::Done done;
+    std::unique_ptr<PendingCall> pending;
     RangeAnswer answer;
+    bool range_has_failed = false;
   };
 
   const uint64_t parked_requests_max_;
   const uint64_t parked_bytes_max_;
+  const Explain explain_;
   absl::flat_hash_map<uint64_t, std::unique_ptr<PendingCall>> calls_;  // It is never iterated.
   std::map<uint64_t, Parked> parked_;  // The key is the collection id.
   Parked unled_;

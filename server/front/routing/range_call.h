@@ -10,12 +10,16 @@
 #include <string>
 #include <utility>
 
+#include "absl/container/inlined_vector.h"
+#include "absl/strings/string_view.h"
 #include "api/text/reason.h"
 #include "google/protobuf/message_lite.h"
 #include "range/types/request.h"
 #include "server/front/ports/ports.h"
 
 namespace rasputin::server {
+
+using Callers = absl::InlinedVector<CallId, 1>;
 
 // A request with instructions for its delivery. For kind kRange the dispatcher routes by
 // `first_key`, and sets `range` and `generation` for each attempt. For a store request (any other
@@ -53,6 +57,9 @@ struct RangeCall : range::RangeRequest {
   Instant patient_until = Instant::min();
   // From this time on, the call ends when it finds no leader, unless it may have changed something.
   Instant seeks_leader_until = Instant::max();
+  // These calls learn where the request has waited. The default is the call of the task that sends
+  // it. For combined sets, they are in the order of the body.
+  Callers callers;
 };
 
 struct RangeAnswer {
@@ -111,6 +118,9 @@ inline RangeAnswer RefusedAnswer(range::Outcome outcome, std::string message,
   answer.response = range::Refuse(outcome, std::move(message), reason);
   return answer;
 }
+
+// Gives a failure another outcome and message. The report of a lost majority stays in front.
+void Restate(range::Outcome outcome, absl::string_view message, range::Response* failure);
 
 // Returns true if the outcome says that the attempt was not executed, but another one may succeed.
 inline bool IsNotExecuted(range::Outcome outcome) {

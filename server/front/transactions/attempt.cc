@@ -74,6 +74,7 @@ AttemptResult InterpretAnswer(const Plan::Part& part, RangeAnswer answer) {
   }
   result.kind = IsDivided(part.extent, answer) ? Kind::kStale : KindOf(response.outcome);
   if (result.kind == Kind::kUnavailable) result.lane = std::max<uint64_t>(answer.range.value(), 1);
+  if (response.outcome == Outcome::kLocked) result.blocked = response.body;
   result.failure = std::move(answer);
   return result;
 }
@@ -85,6 +86,8 @@ void CombineResults(AttemptResult one, AttemptResult* all) {
              (one.kind == all->kind &&
               one.votes.failed_comparison() < all->votes.failed_comparison())) {
     *all = std::move(one);
+  } else if (all->blocked.empty()) {
+    all->blocked = std::move(one.blocked);
   }
 }
 
@@ -191,6 +194,7 @@ void VotedAttempt::PrepareNext(Instant deadline) {
   }
   RangeCall prepare = CallFor(*part, kv::Operation::kPrepare, scheduler_->now().boot, deadline);
   prepare.renames = plan_->renames;
+  prepare.callers = plan_->callers;
   prepares_.Send(std::move(prepare), {part, scheduler_->now().boot});
 }
 

@@ -51,6 +51,7 @@ struct AttemptResult {
   bool maybe_committed = false;
   storage::v1::TxnAttempt aborted;  // This is set if the attempt took numbers and can never commit.
   std::string contested;            // With kConflict, the first key of a part that voted no.
+  absl::Cord blocked;               // The body of a kLocked. In a group, any member may own it.
   RangeId range;                    // This range has given the result.
   uint64_t lane = 0;                // If this is not 0, the next attempt belongs there (ballot.h).
   // For a group, these members have keys in that range. The objections are those of all ranges.

@@ -62,6 +62,7 @@ struct Ballot {
   bool may_doubt = true;
   bool passes_reservations = false;  // It has been deferred for long enough [T-71].
 
+  const std::string* queued_for = nullptr;  // An earlier commit writes this key of `call`.
   bool is_voting = false;
   bool is_withdrawn = false;  // No further attempt begins for it.
   uint64_t committed_at = 0;

@@ -135,6 +135,7 @@ bool CommitQueue::Enter(std::shared_ptr<Ballot> ballot) {
     if (!queues || !kv::Writes(operation)) continue;
     const uint64_t id = KeyHashOf(*ballot, operation.key());
     LastWrite& last = last_writes_[id];
+    if (last.group != nullptr && last.group != group) ballot->queued_for = &operation.key();
     if (last.group != group) group->key_hashes.push_back(id);
     last = {group, ballot.get(), &operation};
   }

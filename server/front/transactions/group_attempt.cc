@@ -88,6 +88,7 @@ Task<AttemptResult::Kind> GroupAttempt::Decide(Members* undecided, bool expects_
   for (const auto& member : members) member->is_voting = true;
   const auto plan = std::make_shared<Plan>(PlanFor(members));
   for (const auto& member : members) plan->renames = std::min(plan->renames, member->call.renames);
+  for (const auto& member : members) plan->callers.push_back(member->call.caller);
   Voted common;
   common.plan = plan;
   // [T-111] A range may have gone down while the members stood in the queue.
@@ -255,6 +256,7 @@ GroupAttempt::Members GroupAttempt::AnswerFailed(const Members& members, const V
   bystander.result.maybe_committed = whole.maybe_committed;
   bystander.result.aborted = whole.aborted;
   bystander.result.contested = whole.contested;
+  bystander.result.blocked = whole.blocked;
   if (!is_for_all) bystander.next = Voted::Next::kAgain;
   std::vector<Voted> all(members.size(), bystander);
   if (whole.kind > Kind::kConflict) {

@@ -43,6 +43,12 @@ RangeAnswer Conflict() {
       "other transactions held the keys until the deadline: try again; not executed");
 }
 
+absl::Cord EncodePlace(const std::string& key) {
+  storage::v1::TxnComparison place;
+  place.set_key(key);
+  return absl::Cord(place.SerializeAsString());
+}
+
 RangeAnswer TooWide() {
   return RefusedAnswer(
       Outcome::kInvalidArgument,
@@ -68,9 +74,10 @@ void AdmitUnknown(RangeAnswer* answer) {
       response.reason == api::Reason::kLeaseEnded) {
     return;
   }
-  response.outcome = Outcome::kOutcomeUnknown;
-  response.message =
-      "the transaction may or may not have been committed: read, or repeat it with its request id";
+  Restate(
+      Outcome::kOutcomeUnknown,
+      "the transaction may or may not have been committed: read, or repeat it with its request id",
+      &response);
   answer->maybe_executed = true;
   answer->unreachable = false;
 }
@@ -113,9 +120,24 @@ Task<RangeAnswer> Job::Run() {
     }
   }
   if (!answer.has_value()) answer = LastFailure();
+  // The requests of a group do not say which of their keys are this job's.
+  if (scheduler_->now().boot - began_ >= range::kPhasesReportedFrom)
+    dispatcher_->Mark(marked_, ExtentOf(*call_.transaction).first_key);
+  if (answer->outcome() == Outcome::kLocked && answer->response.body.empty())
+    answer->response.body = blocked_;
   answer->maybe_executed = false;
   if (maybe_executed_) AdmitUnknown(&*answer);
   co_return *std::move(answer);
+}
+
+void Job::Mark(range::Phase phase) {
+  if (std::exchange(marked_, phase) == phase) return;
+  dispatcher_->Mark(phase, ExtentOf(*call_.transaction).first_key);
+}
+
+// Attempts that lose against locks are too short to be reported, but may be many.
+void Job::MarkAttempts() {
+  Mark(contention_.conflicts > 0 ? range::Phase::kLocks : range::Phase::kOther);
 }
 
 void Job::CountWait(const ClockReading& now, WaitTally* tally) const {
@@ -162,11 +184,13 @@ Task<Job::Next> Job::TryOnce() {
 
 Task<std::optional<RangeAnswer>> Job::AwaitAdmission(uint64_t value_bytes) {
   is_at_gate_ = true;
+  Mark(pass_->NeedsRangeThatIsDown() ? range::Phase::kRouting : range::Phase::kAdmission);
   std::optional<RangeAnswer> refusal =
       co_await gate_->Admit(pass_.get(), call_.bytes, attempts_until_);
   if (!refusal.has_value() && value_bytes > 0)
     refusal = co_await gate_->Reserve(pass_.get(), value_bytes, contention_.rank, attempts_until_);
   is_at_gate_ = false;
+  if (!refusal.has_value()) MarkAttempts();
   if (!refusal.has_value()) co_return std::nullopt;
   if (call_.was_turned_away != nullptr) *call_.was_turned_away = !has_voted_ && !maybe_executed_;
   if (refusal->outcome() == Outcome::kOverloaded) co_return refusal;
@@ -231,6 +255,7 @@ void Job::EnterQueue() {
   has_queued_ = queue_->Enter(ballot_);
   if (!has_queued_) return;
   ++counters_->transactions.queued;
+  Mark(range::Phase::kLocks);
   pass_->Vacate();
 }
 
@@ -240,14 +265,18 @@ Task<std::optional<Voted>> Job::AwaitVotes() {
   ballot_->is_withdrawn = true;
   if (voted == nullptr && !ballot_->is_voting) {
     if (has_queued_) NoteFailure(Conflict());
+    if (ballot_->queued_for != nullptr && blocked_.empty())
+      NoteBlocked(EncodePlace(*ballot_->queued_for));
     co_return std::nullopt;
   }
   // A primary that is asked to abort may take longer than the client waits.
   if (voted == nullptr) voted = co_await ballot_->voted.Peek(call_.deadline);
   if (voted == nullptr) {
+    dispatcher_->ReportUnderWay(scheduler_->now());
     maybe_executed_ |= Writes(*call_.transaction, branch_);
     co_return std::nullopt;
   }
+  MarkAttempts();
   const std::shared_ptr<Ballot> answered = std::move(ballot_);
   co_return std::move(*voted);
 }
@@ -302,6 +331,8 @@ Job::Next Job::Judge(const Plan& plan, AttemptResult result) {
       return RefusedAnswer(Outcome::kInvalidArgument, kv::kTxnTooLargeMessage);
     case Kind::kConflict:
       ++contention_.conflicts;
+      MarkAttempts();
+      NoteBlocked(result.blocked);
       NoteFailure(Conflict());
       // In a group, the conflict has most likely been another member's.
       doubts_ = plan.writes && plan.outline.members().empty();
@@ -349,11 +380,23 @@ Job::Next Job::JudgeFailedComparison(const Plan& plan, const TxnVotes& votes) {
   return Conclusion{answer, answer};
 }
 
-// A call that merely ran out of time says less than the failure before it.
+// A call that merely ran out of time says less than the failure before it, unless it knows why.
 void Job::NoteFailure(RangeAnswer failure) {
   const Outcome outcome = failure.response.outcome;
-  if (outcome != Outcome::kOutcomeUnknown && outcome != Outcome::kDeadlineExceeded)
+  if (outcome != Outcome::kOutcomeUnknown && outcome != Outcome::kDeadlineExceeded) {
     failure_ = std::move(failure);
+  } else if (failure.response.reason == api::Reason::kNoMajority) {
+    failure_ = LastFailure();
+    if (failure_->outcome() == Outcome::kLocked) return;
+    Restate(failure_->outcome(), "", &failure.response);
+    failure_->response.message = std::move(failure.response.message);
+  }
+}
+
+void Job::NoteBlocked(const absl::Cord& blocked) {
+  const storage::v1::Transaction& transaction = *call_.transaction;
+  if (FindBlockedPlace(transaction, transaction.comparisons_size(), blocked).has_value())
+    blocked_ = blocked;
 }
 
 RangeAnswer Job::LastFailure() const {

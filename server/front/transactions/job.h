@@ -64,12 +64,18 @@ class Job {
   // Returns nothing if the time has run out.
   Task<std::optional<Voted>> AwaitVotes();
   void EnterQueue();
+  // Says what the call waits for from now on, besides its requests to ranges.
+  void Mark(range::Phase phase);
+  // Ends such a wait.
+  void MarkAttempts();
 
   Next JudgeVotes(Voted voted);
   Next Judge(const Plan& plan, AttemptResult result);
   Next JudgeDone(const Plan& plan, const storage::v1::TxnVotes& seen);
   Next JudgeFailedComparison(const Plan& plan, const storage::v1::TxnVotes& votes);
   void NoteFailure(RangeAnswer failure);
+  // Keeps the body of a kLocked if it names a key of this transaction.
+  void NoteBlocked(const absl::Cord& blocked);
   RangeAnswer LastFailure() const;
   Task<RangeAnswer> Conclude(Conclusion conclusion);
 
@@ -104,9 +110,11 @@ class Job {
   bool has_queued_ = false;
   Instant deferred_since_ = Instant::max();  // An attempt has first lacked a vote then.
 
+  range::Phase marked_ = range::Phase::kOther;
   bool maybe_executed_;
   storage::v1::TxnAttempt aborted_;
   std::optional<RangeAnswer> failure_;
+  absl::Cord blocked_;
 };
 
 }  // namespace rasputin::server

@@ -133,10 +133,19 @@ std::optional<range::Response> KeyReservations::Defer(Instant now,
   };
   if (absl::c_none_of(reservations_, is_in_reach)) return std::nullopt;
   if (request.operation == kv::Operation::kPrepare) return DeferPrepare(now, request.body);
-  if (!Defers(now, DeferrableKeysOf(request))) return std::nullopt;
+  const std::vector<std::string> keys = DeferrableKeysOf(request);
+  if (!Defers(now, keys)) return std::nullopt;
   range::Response refusal = range::Refuse(
       range::Outcome::kLocked, "a transaction had its turn on the key: try again; not executed");
   refusal.retry_after = kDeferredFor;
+  const auto is_reserved = [&](const std::string& key) {
+    return absl::c_any_of(reservations_, [&](const Reservation& one) {
+      return now < one.ends && one.start <= key && key < one.end;
+    });
+  };
+  storage::v1::TxnComparison place;
+  place.set_key(*absl::c_find_if(keys, is_reserved));
+  refusal.body = place.SerializeAsString();
   return refusal;
 }
 

@@ -252,6 +252,31 @@ const std::string* PrimaryOf(const Transaction& transaction) {
   return primary == nullptr ? nullptr : &primary->key();
 }
 
+std::optional<TxnComparison> FindBlockedPlace(const Transaction& transaction, int comparisons,
+                                              const absl::Cord& blocked) {
+  TxnComparison place;
+  if (!place.ParseFromString(std::string(blocked)) || place.key().empty()) return std::nullopt;
+  for (int i = 0; i < comparisons; ++i) {
+    const TxnComparison& own = transaction.comparisons(i);
+    if (own.has_interval() != place.has_interval()) continue;
+    if (!own.has_interval() && own.key() == place.key()) return place;
+    // A range knows only its piece of an interval, whose bounds are not the client's keys.
+    if (own.has_interval() && own.key() <= place.key() &&
+        place.interval().end() <= own.interval().end()) {
+      place.set_key(own.key());
+      place.mutable_interval()->set_end(own.interval().end());
+      return place;
+    }
+  }
+  if (place.has_interval()) return std::nullopt;
+  for (const auto* branch : {&transaction.operations(), &transaction.otherwise()}) {
+    for (const TxnOperation& operation : *branch) {
+      if (kv::HasResult(operation) && operation.key() == place.key()) return place;
+    }
+  }
+  return std::nullopt;
+}
+
 bool Writes(const Transaction& transaction, const Branch& branch) {
   const auto& operations = branch.failed ? transaction.otherwise() : transaction.operations();
   return !branch.comparisons_only && std::any_of(operations.begin(), operations.end(), kv::Writes);

@@ -11,10 +11,12 @@
 #include <string>
 #include <vector>
 
+#include "absl/strings/cord.h"
 #include "absl/types/span.h"
 #include "api/route/router.h"
 #include "kv/format/command.h"
 #include "rasputin/storage/v1/txn.pb.h"
+#include "server/front/routing/range_call.h"
 
 namespace rasputin::server {
 
@@ -32,6 +34,12 @@ struct KeyExtent {
 KeyExtent ExtentOf(const storage::v1::Transaction& transaction);
 // Returns the primary [T-11], or null if neither branch writes.
 const std::string* PrimaryOf(const storage::v1::Transaction& transaction);
+
+// Returns the transaction's own key or interval for the body of a kLocked, or nullopt if that names
+// none of them. Steps that a node has added do not count, nor comparisons behind the first
+// `comparisons`.
+std::optional<storage::v1::TxnComparison> FindBlockedPlace(
+    const storage::v1::Transaction& transaction, int comparisons, const absl::Cord& blocked);
 
 struct Branch {
   // With a value the branch is `otherwise`, and needs this comparison to fail still [T-28].
@@ -66,7 +74,8 @@ struct Plan {
   std::vector<Part> parts;  // They ascend by key and do not overlap.
   storage::v1::TxnOutline outline;
   bool writes = false;
-  uint64_t renames = UINT64_MAX;  // See RangeCall.
+  uint64_t renames = UINT64_MAX;  // See RangeCall for these two.
+  Callers callers;
 };
 
 // An attempt has at most this many participants, counting the pieces of intervals.

@@ -11,8 +11,10 @@
 #include <string>
 #include <utility>
 
+#include "absl/algorithm/container.h"
 #include "absl/strings/cord.h"
 #include "absl/strings/str_cat.h"
+#include "client/status.h"
 #include "rasputin/kv/v1/kv.pb.h"
 #include "rasputin/txn/v1/txn.pb.h"
 #include "tests/sim/transactions/timeline.h"
@@ -101,6 +103,32 @@ std::unique_ptr<google::protobuf::Message> MessageOf(const Plan& plan,
   cas.set_expected_absent(true);
   if (const auto& version = plan.conditions[0].facts[0].version) cas.set_expected_version(*version);
   return with_id(cas);
+}
+
+// [L-46] A failed comparison names its own key, and a lock names one of the request or none.
+bool NamesOwnConflict(const Plan& plan, const std::string& collection, const Reply& reply) {
+  if (reply.ok() && plan.method != Rpc::kTxnCommit) return true;
+  const txn::v1::CommitRequest commit = CommitOf(plan, collection, "");
+  v1::ConflictKey named;
+  const auto is_named = [&named](const txn::v1::Comparison& one) {
+    return one.key() == named.key() && one.has_interval() == named.is_interval() &&
+           one.interval().end() == named.end();
+  };
+  if (reply.ok()) {
+    const auto response = Parse<txn::v1::CommitResponse>(reply.body);
+    named = response.conflict();
+    if (response.success()) return !response.has_conflict();
+    return is_named(commit.comparisons(static_cast<int>(response.failed_comparison())));
+  }
+  const auto detail = client::MakeCallError(reply.code, reply.message, reply.details).detail;
+  if (!detail.has_value() || !detail->has_conflict()) return true;
+  named = detail->conflict();
+  const auto has_key = [&named](const txn::v1::Operation& one) {
+    return one.get().key() + one.set().key() + one.delete_().key() + one.add().key() == named.key();
+  };
+  return absl::c_any_of(commit.comparisons(), is_named) ||
+         absl::c_any_of(commit.operations(), has_key) ||
+         absl::c_any_of(commit.otherwise(), has_key);
 }
 
 void AddConditions(const Plan& plan, Op* op) {
@@ -280,6 +308,8 @@ void Writer::Send(const std::shared_ptr<Request>& request, RealTime delay, int n
 
 void Writer::OnReply(const std::shared_ptr<Request>& request, const Reply& reply) {
   const Plan& plan = request->plan;
+  if (!NamesOwnConflict(plan, stage_->collection, reply))
+    stage_->Violate("Errors", request->op->what + " was told of a conflict on another key");
   Op* op = request->op;
   if (reply.ok() || (reply.reason == v1::ERROR_REASON_NOT_FOUND && LeaseOf(plan) != 0))
     OnAnswer(request.get(), reply);

@@ -66,7 +66,8 @@ struct RecordingStore final : StorePort {
   std::vector<type::v1::RangeLoad> ListLoads(const ClockReading&, size_t) override { return {}; }
   type::v1::RangeLoad TotalLoad(const ClockReading&) override { return {}; }
   std::vector<LedRange> ListLed(const ClockReading&) const override { return {}; }
-  std::vector<StoreId> ListSupporting(const ClockReading&) const override { return {}; }
+  std::vector<StoreId> ListSupporting(const ClockReading&) const override { return supporting; }
+  const range::Health* Health() const override { return health; }
   uint64_t ClockVersion(const ClockReading&) override { return 0; }
   std::vector<range::StaleLock> TakeStaleLocks(const ClockReading&) override { return {}; }
   Instant StaleLocksDue() const override { return Instant::max(); }
@@ -76,6 +77,8 @@ struct RecordingStore final : StorePort {
 
   std::vector<range::Request> requests;
   std::optional<ReplicaSummary> replica;
+  std::vector<StoreId> supporting;
+  const range::Health* health = nullptr;
 };
 
 struct RecordingHandler final : StoreRequestHandler {

@@ -144,7 +144,7 @@ Task<RefusalOr<std::string>> BackupCalls::ExtendHistory(std::string seen, Instan
   if (extended.outcome() == range::Outcome::kFailedPrecondition)
     co_return RefuseOtherHistory(extended.response.message);
   if (extended.outcome() == range::Outcome::kOutcomeUnknown)
-    extended.response = range::Refuse(range::Outcome::kNotLeader, "");
+    Restate(range::Outcome::kNotLeader, "", &extended.response);
   co_return ToCallResult(extended, *router_);
 }
 

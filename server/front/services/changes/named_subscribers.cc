@@ -114,8 +114,10 @@ RangeAnswer InviteNewSubscription(RangeAnswer failure) {
   if (failure.outcome() != range::Outcome::kDeadlineExceeded &&
       failure.outcome() != range::Outcome::kOutcomeUnknown)
     return failure;
-  return RefusedAnswer(range::Outcome::kNotLeader,
-                       "the named subscriber could not be reached in time: try again");
+  RangeAnswer refusal = RefusedAnswer(failure.outcome(), failure.response.message);
+  Restate(range::Outcome::kNotLeader,
+          "the named subscriber could not be reached in time: try again", &refusal.response);
+  return refusal;
 }
 
 AnswerOr<FeedPosition> StoredPositionOf(const storage::v1::SubscriberRecord& record) {

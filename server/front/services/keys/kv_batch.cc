@@ -18,6 +18,7 @@
 #include "api/route/full_key.h"
 #include "kv/pairs/batch_division.h"
 #include "server/front/calls/call_status.h"
+#include "server/front/calls/conflict_key.h"
 #include "server/front/calls/hidden_ranges.h"
 #include "server/front/directory/meta_client.h"
 
@@ -26,7 +27,7 @@ namespace rasputin::server {
 Task<CallResult> KvBatch::Run() {
   const RangeAnswer whole = co_await sender_->Send(
       KvRangeCall(kv::Operation::kBatch, call_.request, fields_, collection_, call_.deadline));
-  if (!whole.must_split) co_return ToCallResult(whole, *router_);
+  if (!whole.must_split) co_return ToCallResult(whole, *router_, BlockedKeyOf(whole, *router_));
   maybe_executed_ = whole.maybe_executed;
   absl::StatusOr<std::vector<std::string>> keys = kv::BatchKeys(call_.request);
   if (!keys.ok()) co_return RefuseInvalid(keys.status());
@@ -114,7 +115,7 @@ void KvBatch::TakeResults(const Indexes& indexes, RangeAnswer answer) {
     }
   }
   if (!answer.ok()) {
-    google::rpc::Status error = ToRpcStatus(answer, *router_);
+    google::rpc::Status error = ToRpcStatus(answer, *router_, BlockedKeyOf(answer, *router_));
     HideInDetail(calls_->CallerOf(call_.id), *router_, error.mutable_details(0)->mutable_value());
     const absl::Cord result =
         kv::ErrorResult(error.code(), error.message(), absl::Cord(error.details(0).value()));

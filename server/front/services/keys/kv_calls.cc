@@ -16,6 +16,7 @@
 #include "range/types/formats.h"
 #include "server/front/calls/call_status.h"
 #include "server/front/calls/collection_checks.h"
+#include "server/front/calls/conflict_key.h"
 #include "server/front/directory/meta_client.h"
 #include "server/front/services/keys/kv_batch.h"
 #include "server/front/services/keys/kv_scan.h"
@@ -167,18 +168,19 @@ void KvCalls::Begin(const ClockReading& now, OpenCall&& call, kv::RequestFields&
     return calls_->Serve(id, Batch(std::move(call), std::move(fields), collection.id(), renames));
 
   Dispatcher::Done done = [this, id](const ClockReading&, RangeAnswer answer) {
-    calls_->Finish(id, ToCallResult(answer, *router_));
+    calls_->Finish(id, ToCallResult(answer, *router_, BlockedKeyOf(answer, *router_)));
   };
   // A third capture costs an allocation, so only the reads of the past have it.
   if (fields.at != 0) {
     done = [this, id, at = fields.at](const ClockReading& when, RangeAnswer answer) {
       protections_->Explain(when, nullptr, at, &answer);
-      calls_->Finish(id, ToCallResult(answer, *router_));
+      calls_->Finish(id, ToCallResult(answer, *router_, BlockedKeyOf(answer, *router_)));
     };
   }
-  sender_->Send(
-      now, KvRangeCall(operation, std::move(call.request), fields, collection.id(), call.deadline),
-      sender_->IsOrdered(collection), std::move(done));
+  RangeCall request =
+      KvRangeCall(operation, std::move(call.request), fields, collection.id(), call.deadline);
+  request.callers.push_back(id);
+  sender_->Send(now, std::move(request), sender_->IsOrdered(collection), std::move(done));
 }
 
 void KvCalls::BeginScan(OpenCall call, uint64_t collection, bool read_index) {

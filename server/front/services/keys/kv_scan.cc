@@ -15,6 +15,7 @@
 #include "kv/pairs/state_machine.h"
 #include "rasputin/txn/v1/txn.pb.h"
 #include "server/front/calls/call_status.h"
+#include "server/front/calls/conflict_key.h"
 
 namespace rasputin::server {
 namespace {
@@ -254,6 +255,10 @@ Task<CallResult> KvScan::SendPages() {
 
 Task<RefusalOr<KvScan::Piece>> KvScan::ReadChunk() {
   RangeAnswer answer = co_await ReadPage();
+  if (answer.outcome() == range::Outcome::kLocked) {
+    co_return ToCallResult(answer, *router_,
+                           ConflictIn(request_.collection(), request_.start(), request_.end()));
+  }
   if (!answer.ok()) co_return ToCallResult(answer, *router_);
   Piece piece{
       .page = std::move(answer.response.body), .start = request_.start(), .end = request_.end()};

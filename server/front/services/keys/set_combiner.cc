@@ -15,6 +15,7 @@
 #include "kv/range_state/session_table.h"
 #include "server/front/admission/admission.h"
 #include "server/front/calls/call_status.h"
+#include "server/front/calls/conflict_key.h"
 
 namespace rasputin::server {
 
@@ -293,13 +294,14 @@ const range::RangeDescriptor* SetCombiner::RouteOf(const Set& set) const {
 void SetCombiner::SendAlone(const ClockReading& now, const Set& set) {
   RangeCall call = set.NewCall();
   call.operation = kv::Operation::kSet;
+  call.callers.push_back(set.call);
   // Without this copy, the log entry could keep a whole message of a pipeline in memory.
   call.body = *set.request.TryFlat();
   call.first_key = call.last_key = api::FullKey(set.collection, set.key());
   hold_.OnBatchSent(set.lane());
   auto done = [this, id = set.call, lane = set.lane()](const ClockReading&, RangeAnswer answer) {
     hold_.OnBatchAnswered(lane);
-    calls_->Finish(id, ToCallResult(answer, *router_));
+    calls_->Finish(id, ToCallResult(answer, *router_, BlockedKeyOf(answer, *router_)));
   };
   sender_->Send(now, std::move(call), set.ordered, done, RouteOf(set));
 }
@@ -308,7 +310,9 @@ void SetCombiner::SendBatch(const ClockReading& now, std::vector<Set> sets) {
   RangeCall call = sets[0].NewCall();
   absl::string_view first_key = sets[0].key();
   absl::string_view last_key = first_key;
+  call.callers.reserve(sets.size());
   for (const Set& set : sets) {
+    call.callers.push_back(set.call);
     const absl::string_view key = set.key();
     first_key = std::min(first_key, key);
     last_key = std::max(last_key, key);

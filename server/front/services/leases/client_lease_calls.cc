@@ -352,8 +352,15 @@ Task<CallResult> ClientLeaseCalls::EndAtDeadline(Task<CallResult> steps, Instant
                                                  const char* message) {
   std::optional<CallResult> result = co_await WithDeadline(scheduler_, deadline, std::move(steps));
   if (result.has_value()) co_return *std::move(result);
+  // The steps need the range of the leases and the directory.
+  RangeAnswer late = RefusedAnswer(Outcome::kOutcomeUnknown, "");
+  dispatcher_->ExplainFailure(now(), &late);
+  const range::RangeDescriptor* const range = router_->Locate(ranges_->FullKeyOf(""));
+  if (range != nullptr) late.range = RangeId(range->range_id());
+  dispatcher_->ExplainFailure(now(), &late);
+  Restate(Outcome::kOutcomeUnknown, message, &late.response);
   co_return RefuseCall(absl::StatusCode::kUnknown, rasputin::v1::ERROR_REASON_OUTCOME_UNKNOWN,
-                       message);
+                       late.response.message);
 }
 
 }  // namespace rasputin::server

@@ -252,10 +252,8 @@ class ObjectStreams::PutStream : public Stream {
 
   // Whatever became of a step before publishing, the object is unchanged.
   CallResult Fail(RangeAnswer answer) const {
-    if (answer.outcome() == Outcome::kOutcomeUnknown) {
-      answer.response.outcome = Outcome::kNotLeader;
-      answer.response.message.clear();
-    }
+    if (answer.outcome() == Outcome::kOutcomeUnknown)
+      Restate(Outcome::kNotLeader, "", &answer.response);
     return ToTransferResult(answer, *router_);
   }
 

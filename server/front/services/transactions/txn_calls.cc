@@ -18,6 +18,7 @@
 #include "rasputin/kv/v1/kv.pb.h"
 #include "rasputin/txn/v1/txn.pb.h"
 #include "server/front/calls/collection_checks.h"
+#include "server/front/calls/conflict_key.h"
 #include "server/front/client_leases/lease_attachment.h"
 #include "server/front/directory/meta_client.h"
 #include "server/front/services/leases/client_lease_calls.h"
@@ -26,6 +27,7 @@
 #include "server/front/services/transactions/txn_appends.h"
 #include "server/front/services/transactions/txn_hashes.h"
 #include "server/front/transactions/log_positions.h"
+#include "server/front/transactions/plan.h"
 
 namespace rasputin::server {
 namespace {
@@ -190,6 +192,38 @@ const TxnRequest::Collection* CollectionOfKey(const TxnRequest& request, const s
   return nullptr;
 }
 
+// The rows of positions and of idempotency keys are not the client's keys.
+std::optional<rasputin::v1::ConflictKey> OwnConflictAt(const TxnRequest& request,
+                                                       const storage::v1::TxnComparison& place) {
+  const TxnRequest::Collection* collection = CollectionOfKey(request, place.key());
+  if (collection == nullptr || !collection->has_keys) return std::nullopt;
+  return ConflictAt(collection->name, place);
+}
+
+// Turns an answer into the result of the call, with the client's key that was in the way [L-46].
+CallResult ResultOfCommit(const TxnRequest& request, const RangeAnswer& answer,
+                          const api::Router& router) {
+  const storage::v1::Transaction& transaction = *request.transaction;
+  const absl::Cord& body = answer.response.body;
+  if (answer.outcome() == range::Outcome::kLocked) {
+    const auto place = FindBlockedPlace(transaction, request.given_comparisons, body);
+    if (place.has_value()) return ToCallResult(answer, router, OwnConflictAt(request, *place));
+  }
+  CallResult result = ToCallResult(answer, router);
+  const storage::v1::TxnComparison* failed = answer.ok() ? FailedIn(transaction, body) : nullptr;
+  if (failed == nullptr || failed->has_unchanged() ||
+      NumberInResponse(body, txn::v1::CommitResponse::kFailedComparisonFieldNumber) >=
+          static_cast<uint64_t>(request.given_comparisons)) {
+    return result;
+  }
+  if (auto conflict = OwnConflictAt(request, *failed)) {
+    txn::v1::CommitResponse more;
+    *more.mutable_conflict() = *std::move(conflict);
+    result.body.Append(more.SerializeAsString());
+  }
+  return result;
+}
+
 // [T-96] Adds what the next read of an interactive transaction needs.
 void DescribeReads(const TxnRequest& request, const InteractiveReads& interactive,
                    absl::Cord* response) {
@@ -293,7 +327,7 @@ Task<CallResult> TxnCalls::CarryOut(OpenCall call, TxnRequest* parsed, KeyedComm
     if (answer.ok() && FailedIn(*transaction, answer.response.body) == nullptr)
       co_return RefuseWithoutKeptKey();
   }
-  CallResult result = ToCallResult(answer, *router_);
+  CallResult result = ResultOfCommit(request, answer, *router_);
   if (!answer.ok()) co_return result;
   const storage::v1::TxnComparison* failed = FailedIn(*transaction, result.body);
   if (failed == nullptr && request.within_run) DescribeReads(request, interactive, &result.body);
