@@ -75,6 +75,9 @@ struct ClientOptions {
   // Subscriptions also use nodes that give no positions, and resume there by version. This notices
   // fewer changes of the history [L-44], so it is for tools that must run during an upgrade.
   bool subscribes_at_older_nodes = false;
+  // This names the program in `rasputin top` and among slow calls [L-47]. It must pass CheckTag
+  // (limits.h), or else making the client ends the program (CHECK).
+  std::string tag{};
 };
 
 }  // namespace rasputin::client

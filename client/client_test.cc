@@ -190,11 +190,32 @@ TEST(Client, NamesTheRangeThatHasNoLeader) {
     refusal.retry_after_seconds = 3600;
     server.Fail("Set", refusal);
     const absl::Status status = Client(Options({server.address()})).Set(SetOf("k", "v")).status();
-    EXPECT_EQ(status.message(),
-              "range 7 has no leader: it needs a majority of its stores up and connected");
+    EXPECT_EQ(status.message(), "range 7 has no leader at the moment: made by the test");
     EXPECT_TRUE(absl::IsUnavailable(status)) << status;
     EXPECT_FALSE(OutcomeIsUnknown(status));
   }
+}
+
+TEST(Client, KeepsTheKeyOfAConflictOutOfItsMessageAndOfAnUnknownOutcome) {
+  FakeServer server;
+  FakeFailure refusal;
+  refusal.code = static_cast<int>(absl::StatusCode::kAborted);
+  refusal.reason = v1::ERROR_REASON_CONFLICT;
+  refusal.conflict_key = "secret";
+  refusal.retry_after_seconds = 3600;
+  server.Fail("Set", refusal);
+  Client client(Options({server.address()}));
+  const absl::Status status = client.Set(SetOf("secret", "v")).status();
+  EXPECT_TRUE(IsConflict(status));
+  EXPECT_EQ(ConflictKeyOf(status).value_or(v1::ConflictKey()).key(), "secret");
+  EXPECT_EQ(status.ToString().find("secret"), std::string::npos);
+
+  server.Fail("Set", FakeFailure());
+  server.Fail("Set", refusal);
+  const absl::Status unknown = client.Set(SetOf("secret", "v")).status();
+  EXPECT_TRUE(OutcomeIsUnknown(unknown));
+  EXPECT_FALSE(ConflictKeyOf(unknown).has_value());
+  EXPECT_EQ(unknown.ToString().find("ConflictKeyOf"), std::string::npos);
 }
 
 TEST(Client, DoesNotCallARangeLeaderlessForWhatItSaidBeforeItRefused) {

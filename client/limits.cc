@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <string>
 
+#include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "client/status.h"
 
@@ -102,6 +103,17 @@ absl::Status CheckLimits(const RequestSizes& sizes, const ClientLimits& limits) 
                                             limits.batch_operations_max));
   }
   return absl::OkStatus();
+}
+
+absl::Status CheckTag(const std::string& tag) {
+  constexpr size_t kTagBytesMax = 64;
+  const auto is_allowed = [](unsigned char one) {
+    return absl::ascii_isalnum(one) || one == '.' || one == '-' || one == '_';
+  };
+  if (tag.size() <= kTagBytesMax && std::all_of(tag.begin(), tag.end(), is_allowed))
+    return absl::OkStatus();
+  return InvalidRequestError(
+      "the tag must have 1 to 64 ASCII letters, digits, dots, hyphens and underscores");
 }
 
 }  // namespace rasputin::client

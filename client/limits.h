@@ -7,6 +7,7 @@
 #define RASPUTIN_CLIENT_LIMITS_H_
 
 #include <cstdint>
+#include <string>
 
 #include "absl/status/status.h"
 #include "rasputin/kv/v1/kv.pb.h"
@@ -41,6 +42,9 @@ RequestSizes SizesOf(const txn::v1::CommitRequest& request);
 
 // INVALID_ARGUMENT as a server would give it: which limit, and the actual size.
 absl::Status CheckLimits(const RequestSizes& sizes, const ClientLimits& limits);
+
+// Returns INVALID_ARGUMENT unless the text is empty, which means no tag, or fits [L-47].
+absl::Status CheckTag(const std::string& tag);
 
 }  // namespace rasputin::client
 

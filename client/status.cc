@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "absl/strings/cord.h"
+#include "absl/strings/escaping.h"
 #include "absl/strings/match.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
@@ -117,6 +118,10 @@ absl::Status ToAbslStatus(const CallError& error) {
         api::Reason::kNodeTooOld,
         InvalidRequestError(absl::StrCat(absl::StripSuffix(error.message, advice), advice)));
   }
+  if (error.detail.has_value() && error.detail->reason() == v1::ERROR_REASON_CONFLICT &&
+      error.detail->has_conflict()) {
+    return ConflictError(error.message, error.detail->conflict());
+  }
   const bool broken = !error.detail.has_value() && error.code == absl::StatusCode::kUnavailable;
   absl::Status out(broken ? absl::StatusCode::kUnknown : error.code,
                    broken ? absl::StrCat("the connection broke: ", error.message) : error.message);
@@ -133,10 +138,13 @@ bool SaysNoLeader(const v1::ErrorDetail& detail) {
          (detail.reason() == v1::ERROR_REASON_NOT_LEADER && !detail.has_hint());
 }
 
-absl::Status NoLeaderError(const v1::ErrorDetail& detail) {
-  return WithReason(absl::UnavailableError(absl::StrCat("range ", detail.range().range_id(),
-                                                        " has no leader: ", kNeedsMajority)),
-                    v1::ERROR_REASON_NOT_LEADER);
+absl::Status NoLeaderError(const v1::ErrorDetail& detail, const std::string& cause) {
+  const std::string message =
+      api::GivesReason(cause, api::Reason::kNoMajority)
+          ? cause
+          : absl::StrCat("range ", detail.range().range_id(), " has no leader at the moment",
+                         cause.empty() ? "" : ": ", cause);
+  return WithReason(absl::UnavailableError(message), v1::ERROR_REASON_NOT_LEADER);
 }
 
 absl::Status NotAClientPortError(const std::string& address) {
@@ -168,6 +176,14 @@ absl::Status ConflictError(const std::string& message) {
   return WithReason(absl::AbortedError(message), v1::ERROR_REASON_CONFLICT);
 }
 
+// The error of an operation may pass here twice.
+absl::Status ConflictError(const std::string& message, const v1::ConflictKey& key) {
+  absl::Status error =
+      ConflictError(absl::StrCat(absl::StripSuffix(message, kConflictKeyHint), kConflictKeyHint));
+  error.SetPayload(kConflictUrl, absl::Cord(absl::Base64Escape(key.SerializeAsString())));
+  return error;
+}
+
 absl::Status UnmetConditionError(const std::string& message) {
   return WithReason(absl::FailedPreconditionError(message), v1::ERROR_REASON_FAILED_PRECONDITION);
 }
@@ -178,6 +194,17 @@ absl::Status AsNotExecuted(const absl::Status& error) {
 
 bool IsConflict(const absl::Status& status) {
   return ReasonOf(status) == v1::ERROR_REASON_CONFLICT;
+}
+
+std::optional<v1::ConflictKey> ConflictKeyOf(const absl::Status& status) {
+  const auto payload = status.GetPayload(kConflictUrl);
+  std::string encoded;
+  v1::ConflictKey key;
+  if (!payload.has_value() || !absl::Base64Unescape(std::string(*payload), &encoded) ||
+      !key.ParseFromString(encoded)) {
+    return std::nullopt;
+  }
+  return key;
 }
 
 bool HistoryIsGone(const absl::Status& status) {

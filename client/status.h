@@ -38,15 +38,19 @@ absl::Status ToAbslStatus(const CallError& error);
 
 // Whether a store said that it knows no leader of a range, which it names.
 bool SaysNoLeader(const v1::ErrorDetail& detail);
-// Not executed, because the range in `detail` has no leader. Code UNAVAILABLE, reason NOT_LEADER;
-// the sentence ends with kNeedsMajority.
-absl::Status NoLeaderError(const v1::ErrorDetail& detail);
-// Also of the front end's sentence about the directory (server/front).
+// Not executed, because the range in `detail` has no leader. Code UNAVAILABLE, reason NOT_LEADER.
+// `cause` is what the node has said, which alone knows whether a majority is missing.
+absl::Status NoLeaderError(const v1::ErrorDetail& detail, const std::string& cause = "");
+// A node says this if too few stores of a range answer it.
 inline constexpr char kNeedsMajority[] = "it needs a majority of its stores up and connected";
 
 // It ends the error of a node that does not know a call or a field [L-36].
 inline constexpr char kUpgradeAdvice[] =
     "upgrade the cluster, because this client needs at least version 0.6.0";
+
+// It ends the message of an error that has a key, in this library and in the one for C.
+inline constexpr char kConflictKeyHint[] =
+    "; ConflictKeyOf(status), or the error's field `conflict`, has the key";
 
 // The node has no such method: not executed. Code UNIMPLEMENTED without a reason.
 absl::Status NotAClientPortError(const std::string& address);
@@ -60,6 +64,8 @@ absl::Status InvalidRequestError(const std::string& message);
 absl::Status OutcomeUnknownError(const std::string& message);
 // A transaction changed nothing, because others were in its way. Code ABORTED, reason CONFLICT.
 absl::Status ConflictError(const std::string& message);
+// Makes the same error with the key that ConflictKeyOf returns.
+absl::Status ConflictError(const std::string& message, const v1::ConflictKey& key);
 // Nothing was changed, because a condition does not hold. Code and reason FAILED_PRECONDITION.
 absl::Status UnmetConditionError(const std::string& message);
 // Returns an error with the same code and message, for which OutcomeIsUnknown is false.
@@ -67,6 +73,8 @@ absl::Status AsNotExecuted(const absl::Status& error);
 
 // Returns whether other transactions were in the way. Nothing was changed, so try again.
 bool IsConflict(const absl::Status& status);
+// Returns the key or interval on which such a call has lost, if a node has named one [L-46].
+std::optional<v1::ConflictKey> ConflictKeyOf(const absl::Status& status);
 // Returns whether the history does not reach back to the version. Begin with a new snapshot.
 bool HistoryIsGone(const absl::Status& status);
 // Returns the lowest version that the range of such an error can still read, or 0 if it is unknown.

@@ -18,6 +18,7 @@
 #include "absl/status/statusor.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_replace.h"
 #include "api/route/host_port.h"
 #include "api/version/commit.h"
 #include "api/version/version.h"
@@ -33,6 +34,7 @@
 #include "client/cli/syntax/dashes.h"
 #include "client/cli/syntax/flag_pairs.h"
 #include "client/internal/tls/credentials.h"
+#include "client/limits.h"
 
 namespace rasputin::client {
 namespace {
@@ -136,6 +138,7 @@ constexpr std::pair<const char*, Command> kFunctions[] = {
     {"role ls", RoleLs},
     {"user create", UserCreate},
     {"user update", UserUpdate},
+    {"user limit", UserLimit},
     {"user delete", UserDelete},
     {"user ls", UserLs},
     {"credential create", CredentialCreate},
@@ -278,7 +281,7 @@ absl::Status CheckNoToken(const CommandLine& line) {
   for (const char* group : {"user ", "role ", "token ", "certs ", "secret ", "credential "}) {
     if (absl::StartsWith(name, group) && name != "token revoke") texts = line.operands();
   }
-  for (const char* flag : {"endpoints", "out", "note", "allow"}) {
+  for (const char* flag : {"endpoints", "out", "note", "allow", "tag"}) {
     for (const std::string& text : line.Texts(flag)) texts.push_back(text);
   }
   for (const std::string& text : texts) {
@@ -307,6 +310,18 @@ void ChooseCredentials(const CredentialDefaults& defaults, const CommandLine& li
                                access(defaults.machine_secret_file.c_str(), R_OK) == 0;
     options->secret_file = named.value_or(takes_default ? defaults.machine_secret_file : "");
   }
+}
+
+absl::Status PrepareTag(const CredentialDefaults& defaults, Context* context) {
+  const CommandLine& line = context->line;
+  std::string& tag = context->options.tag;
+  tag = line.Has("tag") ? line.Text("tag") : defaults.tag;
+  if (tag.empty() && !line.Has("tag"))
+    tag = "rasputin." + absl::StrReplaceAll(line.command->name, {{" ", "-"}});
+  const absl::Status fits = CheckTag(tag);
+  if (fits.ok()) return fits;
+  return absl::InvalidArgumentError(
+      absl::StrCat(line.Has("tag") ? "flag --tag: " : "RASPUTIN_TAG: ", fits.message()));
 }
 
 absl::Status PrepareCredentials(const CredentialDefaults& defaults, Context* context) {
@@ -431,6 +446,7 @@ int RunProgram(const std::vector<std::string>& arguments, const std::string& end
   prepared.Update(CheckFlagPairs(context.line));
   prepared.Update(CheckSelection(context.line));
   prepared.Update(Prepare(endpoints, &context));
+  prepared.Update(PrepareTag(defaults, &context));
   prepared.Update(PrepareCredentials(defaults, &context));
   if (!prepared.ok()) return context.FailUsage(prepared);
   const int code = RunWithStatusLine(context, streams);

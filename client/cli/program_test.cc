@@ -687,16 +687,34 @@ TEST_F(ProgramTest, Exits3IfNobodyLeads) {
   EXPECT_THAT(run.err, HasSubstr("cluster status"));
 }
 
-TEST_F(ProgramTest, NamesARangeWithoutALeaderAndWhatItNeeds) {
+TEST_F(ProgramTest, PrintsTheKeyOfAConflictWithEscapes) {
+  FakeFailure refusal = Failure(10, v1::ERROR_REASON_CONFLICT);
+  refusal.conflict_key = "a\n\x1b";
+  refusal.retry_after_seconds = 3600;
+  server_.Fail("Get", refusal);
+  EXPECT_EQ(Rasputin({"kv", "get", "k"}).err,
+            "rasputin: refused: made by the test; the conflict was on the key '" +
+                Show(refusal.conflict_key, /*hex=*/false) + "' of the collection default\n");
+}
+
+TEST_F(ProgramTest, RefusesABadTag) {
+  const Outcome run = Rasputin({"kv", "get", "k", "--tag", "two words"});
+  EXPECT_EQ(run.code, 2);
+  EXPECT_THAT(run.err, HasSubstr("flag --tag: the tag must have 1 to 64"));
+  EXPECT_EQ(server_.Calls("Get"), 0);
+}
+
+TEST_F(ProgramTest, SpeaksOfAMajorityOnlyIfTheNodeDoes) {
   FakeFailure refusal = Failure(14, v1::ERROR_REASON_NOT_LEADER);
   refusal.names_range = true;
   refusal.retry_after_seconds = 3600;
   server_.Fail("Get", refusal);
+  EXPECT_EQ(Rasputin({"kv", "get", "k"}).err.find("majority"), std::string::npos);
+  refusal.message = "store 2 is missing: it needs a majority of its stores up and connected";
+  server_.Fail("Get", refusal);
   const Outcome run = Rasputin({"kv", "get", "k"});
   EXPECT_EQ(run.code, 3);
-  EXPECT_EQ(run.err,
-            "rasputin: range 7 has no leader: it needs a majority of its stores up and connected; "
-            "see `rasputin cluster status`\n");
+  EXPECT_EQ(run.err, "rasputin: " + refusal.message + "; see `rasputin cluster status`\n");
 }
 
 TEST_F(ProgramTest, GivesAdviceOnStartingNodesOnce) {

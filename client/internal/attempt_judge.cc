@@ -57,10 +57,10 @@ AttemptJudge::Next AttemptJudge::OnError(const CallError& error, const std::stri
                          std::chrono::nanoseconds(error.detail->retry_after().nanos());
   }
   if (OutcomeIsUnknown(result.failure)) outcome_unknown_ = true;
-  // A halted range has its majority, so the server's own advice is better.
+  // No election helps a halted range.
   if (error.detail.has_value() && SaysNoLeader(*error.detail) &&
       !api::GivesReason(error.message, api::Reason::kHalted)) {
-    no_leader_ = NoLeaderError(*error.detail);
+    no_leader_ = NoLeaderError(*error.detail, error.message);
   } else if (result.failure == api::Failure::kFinal ||
              (error.detail.has_value() && result.failure != api::Failure::kNoRoute)) {
     no_leader_ = absl::OkStatus();

@@ -38,6 +38,7 @@ void ReplaceError(const absl::Status& status, OperationError* error) {
   if (ReasonOf(status) != v1::ERROR_REASON_UNSPECIFIED) {
     error->mutable_detail()->set_reason(ReasonOf(status));
   }
+  if (const auto key = ConflictKeyOf(status)) *error->mutable_detail()->mutable_conflict() = *key;
 }
 
 // The retry loop must learn of an unknown outcome, and must not give up for one overloaded range

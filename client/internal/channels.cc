@@ -2,6 +2,7 @@
 
 #include "client/internal/channels.h"
 
+#include <glog/logging.h>
 #include <grpcpp/create_channel.h>
 #include <grpcpp/security/credentials.h>
 #include <grpcpp/support/client_interceptor.h>
@@ -11,12 +12,14 @@
 #include <utility>
 #include <vector>
 
+#include "absl/strings/str_cat.h"
 #include "absl/strings/strip.h"
 #include "api/route/hosts/shared_aliases.h"
 #include "client/internal/address_book.h"
 #include "client/internal/fork_guard.h"
 #include "client/internal/quiet_thread.h"
 #include "client/internal/tls/grpc_channel.h"
+#include "client/limits.h"
 
 namespace rasputin::client {
 namespace {
@@ -49,6 +52,36 @@ class SharedFactory : public InterceptorFactory {
   const std::shared_ptr<InterceptorFactory> shared_;
 };
 
+class TagHeaders final : public InterceptorFactory {
+ public:
+  explicit TagHeaders(std::string tag) : tag_(std::move(tag)) {}
+
+  const std::string& tag() const { return tag_; }
+  // A call keeps its channel alive, and so this factory.
+  grpc::experimental::Interceptor* CreateClientInterceptor(
+      grpc::experimental::ClientRpcInfo*) override {
+    return new Adder(&tag_);
+  }
+
+ private:
+  class Adder final : public grpc::experimental::Interceptor {
+   public:
+    explicit Adder(const std::string* tag) : tag_(tag) {}
+
+    void Intercept(grpc::experimental::InterceptorBatchMethods* batch) override {
+      using Point = grpc::experimental::InterceptionHookPoints;
+      if (batch->QueryInterceptionHookPoint(Point::PRE_SEND_INITIAL_METADATA))
+        batch->GetSendInitialMetadata()->emplace("rasputin-tag", *tag_);
+      batch->Proceed();
+    }
+
+   private:
+    const std::string* const tag_;
+  };
+
+  const std::string tag_;
+};
+
 // Returns no value if gRPC can resolve the address itself.
 std::optional<NamedAddress> NameAndTarget(const std::string& address) {
   const std::string name(absl::StripPrefix(address, "dns:///"));
@@ -57,6 +90,26 @@ std::optional<NamedAddress> NameAndTarget(const std::string& address) {
 }
 
 }  // namespace
+
+ClientOptions WithTagHeader(ClientOptions options) {
+  const absl::Status fits = CheckTag(options.tag);
+  CHECK(fits.ok()) << fits.message();
+  if (!options.tag.empty())
+    options.interceptors.push_back(std::make_shared<TagHeaders>(options.tag));
+  return options;
+}
+
+std::string IdentityOf(const ClientInterceptors& interceptors) {
+  std::string identity;
+  for (const auto& factory : interceptors) {
+    if (const auto* tagged = dynamic_cast<const TagHeaders*>(factory.get())) {
+      absl::StrAppend(&identity, " tag=", tagged->tag());
+    } else {
+      absl::StrAppend(&identity, " ", absl::Hex(factory.get()));
+    }
+  }
+  return identity;
+}
 
 std::shared_ptr<grpc::Channel> NewChannel(const std::string& address) {
   return NewChannelWith(Credentials(), address);

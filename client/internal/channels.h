@@ -30,6 +30,11 @@ std::shared_ptr<grpc::Channel> NewGuardedChannel(const Credentials& credentials,
                                                  grpc_call_credentials* each_call,
                                                  const ClientInterceptors& interceptors);
 
+// Returns the options with one more interceptor, which sends their tag if they have one [L-47].
+ClientOptions WithTagHeader(ClientOptions options);
+// Returns a text that is equal for two lists only if their channels may be shared.
+std::string IdentityOf(const ClientInterceptors& interceptors);
+
 }  // namespace rasputin::client
 
 #endif  // RASPUTIN_CLIENT_INTERNAL_CHANNELS_H_

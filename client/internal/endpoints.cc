@@ -70,7 +70,7 @@ std::vector<std::string> FullAddresses(std::vector<std::string> endpoints) {
 }
 
 Endpoints::Endpoints(const ClientOptions& options)
-    : options_(options),
+    : options_(WithTagHeader(options)),
       addresses_(FullAddresses(options.endpoints)),
       text_(absl::StrJoin(addresses_, ",")),
       logger_(options.logger),

@@ -1,4 +1,4 @@
-// Keeps the numbers of an ErrorDetail as payloads of an absl::Status.
+// Keeps the fields of an ErrorDetail as payloads of an absl::Status.
 //
 // The functions are pure.
 
@@ -18,6 +18,8 @@ namespace rasputin::client {
 inline constexpr char kOldestVersionUrl[] = "rasputin.v1.ErrorDetail.oldest_version";
 inline constexpr char kOldestOffsetUrl[] = "rasputin.v1.ErrorDetail.oldest_offset";
 inline constexpr char kEndOffsetUrl[] = "rasputin.v1.ErrorDetail.end_offset";
+// A status prints its payloads, so the ConflictKey is in base64, which keeps it out of plain sight.
+inline constexpr char kConflictUrl[] = "rasputin.v1.ErrorDetail.conflict";
 
 inline void SetNumberPayload(const char* url, uint64_t number, absl::Status* status) {
   if (number != 0) status->SetPayload(url, absl::Cord(absl::StrCat(number)));

@@ -5,6 +5,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "absl/strings/string_view.h"
+#include "absl/strings/strip.h"
 #include "api/text/reason.h"
 #include "client/status.h"
 #include "rasputin/v1/error.pb.h"
@@ -12,7 +13,7 @@
 namespace rasputin::client {
 
 std::string CauseWithoutDenial(const absl::Status& status) {
-  const absl::string_view message = status.message();
+  const absl::string_view message = absl::StripSuffix(status.message(), kConflictKeyHint);
   for (const absl::string_view word : absl::StrSplit(message, absl::ByAnyChar(" \n,.:;()"))) {
     if (word != "executed" && word != "again" && word != "retry" && word != "repeat" &&
         word != "nothing") {

@@ -109,8 +109,7 @@ std::shared_ptr<RollCall> RollCall::For(const ClientOptions& options) {
   std::string key =
       absl::StrCat(ForkCount(), " ", absl::StrJoin(options.endpoints, ","), " ", options.certs_dir,
                    " ", options.secret_file, " ", options.token_file);
-  for (const auto& factory : options.interceptors)
-    absl::StrAppend(&key, " ", absl::Hex(factory.get()));
+  key += IdentityOf(options.interceptors);
   static auto* const mutex = new std::mutex();
   static auto* const known = new std::map<std::string, std::weak_ptr<RollCall>>();
   const std::lock_guard<std::mutex> lock(*mutex);

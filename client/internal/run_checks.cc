@@ -8,9 +8,11 @@
 namespace rasputin::client {
 
 absl::Status ConflictOf(const txn::v1::CommitResponse& response) {
-  return ConflictError(
+  const std::string message =
       absl::StrCat("others have changed what the transaction read; ",
-                   response.too_slow().empty() ? "run it again" : response.too_slow()));
+                   response.too_slow().empty() ? "run it again" : response.too_slow());
+  return response.has_conflict() ? ConflictError(message, response.conflict())
+                                 : ConflictError(message);
 }
 
 absl::Status RunChecks::Check(const Reads& reads) { return Ask(reads, {}).status(); }

@@ -62,6 +62,10 @@ grpc::Status ToStatus(const FakeFailure& failure) {
     detail.mutable_hint()->set_store_id(2);
     detail.mutable_hint()->set_client_address(failure.hint_address);
   }
+  if (!failure.conflict_key.empty()) {
+    detail.mutable_conflict()->set_collection("default");
+    detail.mutable_conflict()->set_key(failure.conflict_key);
+  }
   google::rpc::Status rich;
   rich.set_code(failure.code);
   rich.set_message(failure.message);

@@ -24,6 +24,7 @@ struct FakeFailure {
   bool executed = false;        // The operation is executed, and only its response is lost.
   int retry_after_seconds = 0;  // This advice is only sent together with a reason.
   bool hangs = false;           // The server does not answer before the deadline.
+  std::string conflict_key{};   // If set, the error names this key of the collection `default`.
 };
 
 class FakeServer {

@@ -16,6 +16,7 @@
 #include "absl/strings/str_split.h"
 #include "client/c/src/call.h"
 #include "client/endpoint_text.h"
+#include "client/limits.h"
 #include "google/protobuf/stubs/common.h"
 
 // The build defines it, but a linter does not.
@@ -62,6 +63,8 @@ absl::StatusOr<ClientOptions> ClientOptionsOf(const char* endpoints,
   if (!arguments.status().ok()) return arguments.status();
   if (given.certs_dir != nullptr) out.certs_dir = given.certs_dir;
   if (given.token_file != nullptr) out.token_file = given.token_file;
+  if (given.tag != nullptr) out.tag = given.tag;
+  if (absl::Status fits = CheckTag(out.tag); !fits.ok()) return fits;
   out.look_up_leaders = !given.no_routing;
   out.respect_proxies = given.force_routing == 0;
   out.logger = LoggerOf(given.logger, given.logger_context);

@@ -32,7 +32,18 @@ struct ErrorWithText : rasputin_error {
     message = text.c_str();
   }
 
+  void Name(v1::ConflictKey named) {
+    key = std::move(named);
+    view = {key.collection().c_str(),
+            {key.key().c_str(), key.key().size()},
+            key.is_interval(),
+            {key.end().c_str(), key.end().size()}};
+    conflict = &view;
+  }
+
   const std::string text;
+  v1::ConflictKey key;
+  rasputin_conflict view{};
 };
 
 rasputin_reason ReasonForC(const absl::Status& status) {
@@ -54,6 +65,7 @@ rasputin_error* NewError(const absl::Status& status, Effect effect) {
   error->oldest_version = OldestVersionOf(status);
   error->oldest_offset = OldestOffsetOf(status);
   error->end_offset = EndOffsetOf(status);
+  if (auto key = ConflictKeyOf(status)) error->Name(*std::move(key));
   if (effect == Effect::kWrites && OutcomeIsUnknown(status)) {
     error->outcome_unknown = true;
     error->code = RASPUTIN_CODE_UNKNOWN;
@@ -69,6 +81,14 @@ OwnedError CopyOfError(const rasputin_error& error, const std::string& suffix) {
       new ErrorWithText(error.code, (error.message == nullptr ? "" : error.message) + suffix);
   static_cast<rasputin_error&>(*copy) = error;
   copy->message = copy->text.c_str();
+  if (const rasputin_conflict* const named = error.conflict) {
+    v1::ConflictKey key;
+    key.set_collection(named->collection);
+    key.set_key(std::string(named->key.data, named->key.size));
+    key.set_is_interval(named->is_interval);
+    key.set_end(std::string(named->end.data, named->end.size));
+    copy->Name(std::move(key));
+  }
   return OwnedError(copy);
 }
 

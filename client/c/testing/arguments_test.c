@@ -91,6 +91,12 @@ static void an_empty_path_does_not_switch_security_off(void) {
   CHECK_REFUSED(rasputin_client_new(dead_endpoint(), &token, &none));
 }
 
+static void a_tag_with_other_characters_is_refused(void) {
+  rasputin_client* none;
+  const rasputin_client_options options = {.tag = "two words"};
+  CHECK_REFUSED(rasputin_client_new(dead_endpoint(), &options, &none));
+}
+
 static void fields_that_a_call_would_ignore_are_refused(void) {
   rasputin_batch_result* results;
   const rasputin_operation set = {.kind = RASPUTIN_SET, .key = key, .condition.version = 7};
@@ -277,6 +283,7 @@ int main(void) {
   impossible_sizes_are_refused_before_copying();
   lists_count_towards_the_size_of_a_request();
   an_empty_path_does_not_switch_security_off();
+  a_tag_with_other_characters_is_refused();
   fields_that_a_call_would_ignore_are_refused();
   conditions_are_never_dropped();
   fields_of_a_later_version_are_refused();

@@ -201,7 +201,11 @@ absl::StatusOr<std::vector<System>> Prepare(const BenchOptions& options, const L
     const auto new_link = options.lean_client ? NewHttp2Link : NewGrpcLink;
     system.load = std::make_unique<Load>(
         options.load, options.workload, system.cluster.get(), system.protocol.get(),
-        [new_link, credentials = system.credentials] { return new_link(credentials); });
+        [new_link, credentials = system.credentials, tag = options.workload.tag] {
+          std::unique_ptr<Link> link = new_link(credentials);
+          link->SetTag(tag);
+          return link;
+        });
     if (live && options.ranges > 1) live(absl::StrCat("making ", options.ranges, " ranges"));
     absl::Status status =
         SplitEvenly(system.cluster.get(), options.workload.keys, options.ranges, options.stop);

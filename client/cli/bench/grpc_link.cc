@@ -127,8 +127,8 @@ struct Call {
       if (type == GRPC_OP_SEND_MESSAGE) {
         op->data.send_message.send_message = request;
       } else if (type == GRPC_OP_SEND_INITIAL_METADATA) {
-        op->data.send_initial_metadata.count = GRPC_SLICE_IS_EMPTY(cluster.value) ? 0 : 1;
-        op->data.send_initial_metadata.metadata = &cluster;
+        op->data.send_initial_metadata.count = own_header_count;
+        op->data.send_initial_metadata.metadata = own_headers;
       } else if (type == GRPC_OP_RECV_MESSAGE) {
         op->data.recv_message.recv_message = &response;
       } else if (type == GRPC_OP_RECV_INITIAL_METADATA) {
@@ -148,7 +148,8 @@ struct Call {
   int batches = 0;  // The call ends when none is left.
   grpc_byte_buffer* request = nullptr;
   grpc_byte_buffer* response = nullptr;
-  grpc_metadata cluster = {};
+  grpc_metadata own_headers[2] = {};
+  size_t own_header_count = 0;
   grpc_metadata_array headers = {};
   grpc_metadata_array trailers = {};
   grpc_status_code code = GRPC_STATUS_OK;
@@ -205,8 +206,15 @@ class GrpcLink final : public Link {
     Call& call = calls_[number];
     call.number = number;
     call.connection = &connection;
-    call.cluster.key = grpc_slice_from_static_string(kClusterHeaderName);
-    call.cluster.value = grpc_slice_from_static_string(cluster().c_str());
+    call.own_header_count = 0;
+    const auto add_header = [&call](const char* name, const std::string& value) {
+      if (value.empty()) return;
+      grpc_metadata& header = call.own_headers[call.own_header_count++];
+      header.key = grpc_slice_from_static_string(name);
+      header.value = grpc_slice_from_static_string(value.c_str());
+    };
+    add_header(kClusterHeaderName, cluster());
+    add_header(kTagHeaderName, tag());
     call.handle =
         grpc_channel_create_registered_call(connection.channel, nullptr, 0, queue_, registered,
                                             gpr_inf_future(GPR_CLOCK_MONOTONIC), nullptr);

@@ -122,7 +122,7 @@ class Http2Link final : public Link {
     call.input.clear();
     call.code.clear();
     call.details.clear();
-    nghttp2_nv headers[8] = {Header(":method", "POST"),
+    nghttp2_nv headers[9] = {Header(":method", "POST"),
                              Header(":scheme", tls_.has_value() ? "https" : "http"),
                              Header(":path", method),
                              Header(":authority", peer.address),
@@ -131,6 +131,7 @@ class Http2Link final : public Link {
     size_t count = 6;
     if (!authorization_.empty()) headers[count++] = Header("authorization", authorization_);
     if (!cluster().empty()) headers[count++] = Header(kClusterHeaderName, cluster());
+    if (!tag().empty()) headers[count++] = Header(kTagHeaderName, tag());
     nghttp2_data_provider body = {};
     body.source.ptr = &call;
     body.read_callback = ReadRequest;

@@ -43,6 +43,8 @@ class Link {
   void Bind(uint64_t cluster_id) {
     if (cluster_.empty() && cluster_id != 0) cluster_ = std::to_string(cluster_id);
   }
+  // Has all calls carry the tag, unless that is empty [L-47]. It must precede them.
+  void SetTag(const std::string& tag) { tag_ = tag; }
   // Opens a connection unless it is open. The caller numbers connections and calls, from 0 on. A
   // connection that failed or broke is tried again by later calls.
   virtual absl::Status Connect(uint32_t connection, const std::string& address) = 0;
@@ -60,10 +62,13 @@ class Link {
 
  protected:
   static constexpr char kClusterHeaderName[] = "rasputin-cluster";
+  static constexpr char kTagHeaderName[] = "rasputin-tag";
   const std::string& cluster() const { return cluster_; }
+  const std::string& tag() const { return tag_; }
 
  private:
   std::string cluster_;
+  std::string tag_;
 };
 
 }  // namespace rasputin::client

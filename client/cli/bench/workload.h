@@ -19,6 +19,7 @@ struct WorkloadOptions {
   // Operations go to the nodes in turn instead of to leaders.
   bool any_node = false;
   uint64_t cluster_id = 0;  // See ClientOptions.
+  std::string tag{};        // The calls that are measured carry it.
 };
 
 // The keys all have 16 bytes, and each its own value of incompressible bytes.

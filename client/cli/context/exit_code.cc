@@ -4,10 +4,27 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
+#include "absl/strings/strip.h"
 #include "api/text/reason.h"
+#include "client/cli/output/output.h"
 #include "client/status.h"
 
 namespace rasputin::client {
+namespace {
+
+std::string DescribeConflict(const v1::ConflictKey& conflict) {
+  constexpr size_t kShownBytesMax = 200;
+  const auto quote = [](const std::string& bytes) {
+    return absl::StrCat("'", ShowShort(bytes, /*hex=*/false, kShownBytesMax), "'");
+  };
+  const std::string collection = " of the collection " + Show(conflict.collection(), /*hex=*/false);
+  if (!conflict.is_interval())
+    return absl::StrCat("on the key ", quote(conflict.key()), collection);
+  return absl::StrCat("among the keys from ", quote(conflict.key()), " to ",
+                      conflict.end().empty() ? "the end" : quote(conflict.end()), collection);
+}
+
+}  // namespace
 
 ExitCode ExitCodeOf(const absl::Status& error, bool mutation) {
   if (mutation && OutcomeIsUnknown(error)) return kOutcomeUnknown;
@@ -24,6 +41,10 @@ ExitCode ExitCodeOf(const absl::Status& error, bool mutation) {
 
 std::string ExplainError(const absl::Status& error, bool mutation) {
   std::string message = absl::StrReplaceAll(error.message(), {{"\n", " "}, {"\r", " "}});
+  if (const auto conflict = ConflictKeyOf(error)) {
+    message = absl::StrCat(absl::StripSuffix(message, kConflictKeyHint), "; the conflict was ",
+                           DescribeConflict(*conflict));
+  }
   if (message.empty()) message = absl::StatusCodeToString(error.code());
   if (ReasonOf(error) == v1::ERROR_REASON_NOT_INITIALIZED) {
     // The server has said already what to run, or that nothing helps at this node.

@@ -14,6 +14,7 @@
 #include "absl/strings/str_join.h"
 #include "client/internal/attempt_judge.h"
 #include "client/internal/attempts.h"
+#include "client/internal/channels.h"
 #include "client/internal/error_table.h"
 #include "client/internal/refusals.h"
 #include "client/internal/request_stamp.h"
@@ -36,7 +37,7 @@ std::atomic<int> busy_pipelines{0};
 
 Dispatcher::Dispatcher(const ClientOptions& options, grpc::CompletionQueue* queue, Window* window,
                        const Cancellation* cancellation, bool unordered)
-    : options_(options),
+    : options_(WithTagHeader(options)),
       endpoints_text_(absl::StrJoin(options.endpoints, ",")),
       queue_(queue),
       window_(window),
@@ -47,7 +48,7 @@ Dispatcher::Dispatcher(const ClientOptions& options, grpc::CompletionQueue* queu
       source_(options.certs_dir, options.token_file, options.secret_file),
       diagnosis_(options.endpoints),
       book_(options.endpoints, /*random_first=*/true),
-      roll_(RollCall::For(options)) {}
+      roll_(RollCall::For(options_)) {}
 
 std::optional<std::chrono::nanoseconds> Dispatcher::Step(std::vector<OperationPtr>* added) {
   now_ = Clock::now();

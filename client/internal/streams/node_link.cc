@@ -37,10 +37,8 @@ uint32_t TimeoutMs(std::chrono::nanoseconds wait) {
 
 std::string PoolKeyOf(const Credentials& credentials, const std::string& address,
                       const ClientInterceptors& interceptors) {
-  std::string key = absl::StrCat(address, " ", credentials.token, " ", credentials.folder.chain_pem,
-                                 " ", credentials.folder.authorities_pem);
-  for (const auto& factory : interceptors) absl::StrAppend(&key, " ", absl::Hex(factory.get()));
-  return key;
+  return absl::StrCat(address, " ", credentials.token, " ", credentials.folder.chain_pem, " ",
+                      credentials.folder.authorities_pem, IdentityOf(interceptors));
 }
 
 std::shared_ptr<grpc::Channel> TakeChannel(const Credentials& credentials,

@@ -35,6 +35,7 @@ Json Connect(const Fields& in, Session* session) {
   ClientOptions options{in.Milliseconds("timeout_ms"), in.Milliseconds("attempt_timeout_ms"),
                         in.Milliseconds("silence_timeout_ms"), path("certs_dir"),
                         path("token_file")};
+  options.tag = in.Text("tag");
   if (!in.Flag("usual_routing")) {
     options.respect_proxies = false;
     options.routing = in.Flag("routing");

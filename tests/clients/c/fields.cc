@@ -69,6 +69,12 @@ Json Ok(Json result) { return Json::object({{"ok", std::move(result)}}); }
 
 Json Failure(const Error& error) {
   const Json reason = error.reason == Reason::kNone ? Json() : Json(Name(error.reason));
+  Json conflict;
+  if (const auto& named = error.conflict) {
+    conflict = {{"collection", named->collection},
+                {"key", Encode(named->key)},
+                {"end", named->is_interval ? Encode(named->end) : Json()}};
+  }
   return {{"error",
            {{"code", Name(error.code)},
             {"reason", reason},
@@ -77,7 +83,8 @@ Json Failure(const Error& error) {
             {"cancelled", error.cancelled},
             {"oldest_version", error.oldest_version},
             {"oldest_offset", error.oldest_offset},
-            {"end_offset", error.end_offset}}}};
+            {"end_offset", error.end_offset},
+            {"conflict", conflict}}}};
 }
 
 Json Answer(const Status& status) { return status ? Ok(nullptr) : Failure(status.error()); }

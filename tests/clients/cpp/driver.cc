@@ -75,6 +75,8 @@ absl::Status Connect(const Json& command, DriverState& state) {
   }
   options.certs_dir = command.value("certs_dir", "");
   options.token_file = command.value("token_file", "");
+  options.tag = command.value("tag", "");
+  if (absl::Status fits = client::CheckTag(options.tag); !fits.ok()) return fits;
   if (!Has(command, "usual_routing")) {
     options.respect_proxies = false;
     options.look_up_leaders = Has(command, "routing");

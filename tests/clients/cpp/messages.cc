@@ -182,13 +182,20 @@ absl::StatusOr<Json> NoResult(const absl::Status& status) {
 Json ErrorJson(const absl::Status& error, bool writes) {
   const v1::ErrorReason reason = client::ReasonOf(error);
   const std::string name(absl::StripPrefix(v1::ErrorReason_Name(reason), "ERROR_REASON_"));
+  Json conflict;
+  if (const auto named = client::ConflictKeyOf(error)) {
+    conflict = {{"collection", named->collection()},
+                {"key", absl::Base64Escape(named->key())},
+                {"end", named->is_interval() ? Json(absl::Base64Escape(named->end())) : Json()}};
+  }
   return {{"code", absl::StatusCodeToString(error.code())},
           {"reason", reason == v1::ERROR_REASON_UNSPECIFIED || name.empty() ? Json() : Json(name)},
           {"message", std::string(error.message())},
           {"outcome_unknown", writes && client::OutcomeIsUnknown(error)},
           {"oldest_version", client::OldestVersionOf(error)},
           {"oldest_offset", client::OldestOffsetOf(error)},
-          {"end_offset", client::EndOffsetOf(error)}};
+          {"end_offset", client::EndOffsetOf(error)},
+          {"conflict", conflict}};
 }
 
 Json AnswerOf(const absl::StatusOr<Json>& result, bool writes) {

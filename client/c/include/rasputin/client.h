@@ -73,7 +73,10 @@ typedef struct rasputin_client_options {
   // With 0, the client calls leaders only if an endpoint is a node's own address. So it does not go
   // around a proxy or a balancer [L-17].
   uint64_t force_routing;
-  uint64_t reserved[4];
+  // This names the program in `rasputin top` and among slow calls [L-47]. It has at most 64
+  // letters, digits, dots, hyphens and underscores. Null and an empty text mean no tag.
+  const char* tag;
+  uint64_t reserved[3];
 } rasputin_client_options;
 
 // Makes a client without waiting for the network [L-1]. `endpoints` has one or more `host:port`,

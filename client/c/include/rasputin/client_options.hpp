@@ -31,6 +31,8 @@ struct ClientOptions {
   bool respect_proxies = true;
   // See rasputin_logger. It must not throw.
   std::function<void(LineSeverity, std::string_view line)> logger{};
+  // This names the program in `rasputin top` and among slow calls [L-47].
+  std::string tag{};
 };
 
 namespace detail {
@@ -44,6 +46,7 @@ inline Result<ClientHandle> NewClient(const std::string& endpoints, const Client
   plain.silence_timeout_ms = options.silence_timeout.ms();
   if (options.certs_dir) plain.certs_dir = Text(*options.certs_dir);
   if (options.token_file) plain.token_file = Text(*options.token_file);
+  plain.tag = Text(options.tag);
   plain.no_routing = !options.routing;
   plain.force_routing = !options.respect_proxies;
   if (options.logger) {

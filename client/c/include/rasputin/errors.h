@@ -57,6 +57,17 @@ typedef enum rasputin_reason {
   RASPUTIN_REASON_QUOTA_EXCEEDED = 21
 } rasputin_reason;
 
+// The key or interval on which a call has met another transaction [L-46].
+typedef struct rasputin_conflict {
+  const char* collection;
+  // The key, or the first key of the interval. It is cut after 1 KiB.
+  rasputin_bytes key;
+  // The conflict lies somewhere in an interval.
+  bool is_interval;
+  // Where that interval ends, exclusive. It is cut like `key`, and empty at the collection's end.
+  rasputin_bytes end;
+} rasputin_conflict;
+
 // An error. Only the library makes one.
 typedef struct rasputin_error {
   rasputin_code code;
@@ -74,7 +85,10 @@ typedef struct rasputin_error {
   // With OFFSET_OUT_OF_RANGE, these are the bounds of the partition.
   uint64_t oldest_offset;
   uint64_t end_offset;
-  uint64_t reserved[4];
+  // With CONFLICT, this is what was in the way, or null if no node has named it. It lives as long
+  // as the error.
+  const rasputin_conflict* conflict;
+  uint64_t reserved[3];
 } rasputin_error;
 
 // Makes an error for a callback to return. The call that ran the callback hands it back.

@@ -72,6 +72,14 @@ inline const char* Name(Reason reason) {
   return rasputin_reason_name(static_cast<rasputin_reason>(reason));
 }
 
+// The key or interval on which a call has met another transaction. See rasputin_conflict.
+struct ConflictKey {
+  std::string collection{};
+  std::string key{};
+  bool is_interval = false;
+  std::string end{};
+};
+
 // Why a call failed [L-6]. The fields are those of rasputin_error.
 struct Error {
   Code code = Code::kUnknown;
@@ -82,6 +90,7 @@ struct Error {
   std::uint64_t oldest_version = 0;
   std::uint64_t oldest_offset = 0;
   std::uint64_t end_offset = 0;
+  std::optional<ConflictKey> conflict{};
 };
 
 // Prints the code and the message.
@@ -162,9 +171,16 @@ class [[nodiscard]] Result {
 namespace detail {
 
 inline Error From(const rasputin_error& error) {
-  return {static_cast<Code>(error.code), error.message,   static_cast<Reason>(error.reason),
-          error.outcome_unknown,         error.cancelled, error.oldest_version,
-          error.oldest_offset,           error.end_offset};
+  Error made{static_cast<Code>(error.code), error.message,   static_cast<Reason>(error.reason),
+             error.outcome_unknown,         error.cancelled, error.oldest_version,
+             error.oldest_offset,           error.end_offset};
+  if (const rasputin_conflict* const named = error.conflict) {
+    made.conflict = ConflictKey{named->collection,
+                                {named->key.data, named->key.size},
+                                named->is_interval,
+                                {named->end.data, named->end.size}};
+  }
+  return made;
 }
 
 // Takes over what a C function has returned.

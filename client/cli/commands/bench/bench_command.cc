@@ -163,6 +163,7 @@ absl::StatusOr<BenchOptions> OptionsOf(const Context& context) {
   options.workload.collection = line.Text("collection");
   options.workload.any_node = line.Has("any-node");
   options.workload.cluster_id = context.options.cluster_id;
+  options.workload.tag = context.options.tag;
   options.load.pipeline = line.Has("pipeline");
   options.load.request_ids = line.Has("request-ids");
   options.operations_per_second = rate.value;
