@@ -22,6 +22,9 @@ constexpr double kStandardErrors = 3;
 // an even load over a few keys has no hot one.
 constexpr double kMostShare = 0.5;
 constexpr double kLeadFactor = 2;
+// An epoch begins with the ranks that so many observations like the last one would give. If they
+// stayed as they were, the keys of a heavy load would shut out those of a lighter one after it.
+constexpr double kCarriedObservations = 64;
 
 double SumOfEpochs(absl::Span<const float> sums) {
   return std::accumulate(sums.begin(), sums.end(), 0.0);
@@ -40,10 +43,11 @@ void HotKeys::MoveTo(consensus::Instant now) {
   };
   age(&weights_);
   age(&squares_);
+  const double carried = kCarriedObservations * last_weight_ / std::max(1.0, SumOfEpochs(weights_));
   for (Counter& counter : counters_) {
     age(&counter.weights);
     age(&counter.written);
-    counter.rank = static_cast<float>(SumOfEpochs(counter.weights));
+    counter.rank = static_cast<float>(carried * SumOfEpochs(counter.weights));
   }
   std::erase_if(counters_, [](const Counter& counter) { return counter.rank == 0; });
   if (counters_.empty()) counters_.shrink_to_fit();
@@ -74,6 +78,7 @@ HotKeys::Counter* HotKeys::CounterOf(const KeyUse& use) {
 
 void HotKeys::Observe(consensus::Instant now, float weight, absl::Span<const KeyUse> keys) {
   MoveTo(now);
+  last_weight_ = weight;
   weights_[0] += weight;
   squares_[0] += weight * weight;
   for (const KeyUse& use : keys) {

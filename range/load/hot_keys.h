@@ -53,7 +53,8 @@ class HotKeys {
     std::string key;
     Sums weights{};
     Sums written{};
-    float rank = 0;  // Its weight, and that of the keys which it has replaced in this epoch.
+    // The lowest is replaced. It has the weight in this epoch, also that of earlier keys.
+    float rank = 0;
     bool is_cut = false;
     bool is_item = false;
     std::optional<uint16_t> partition;
@@ -65,6 +66,7 @@ class HotKeys {
   std::vector<Counter> counters_;
   Sums weights_{};
   Sums squares_{};  // Of the weights of single requests.
+  float last_weight_ = 1;
   int64_t epoch_ = 0;
 };
 

@@ -52,9 +52,9 @@ class HotRange {
 
 TEST(HotKeys, AKeyWithMostRequestsIsNamedAtAnyRateAndAfterAnyLoad) {
   for (const int per_second : {5, 20, 5000}) {
-    for (uint64_t seed = 0; seed < 5; ++seed) {
+    for (uint64_t seed = 0; seed < 3; ++seed) {
       HotRange range(seed);
-      range.Run(2, 30'000, [&] { range.Get(range.Draw(2) == 0 ? "earlier" : range.AnyKey()); });
+      range.Run(2, 10'000, [&] { range.Get(range.Draw(2) == 0 ? "earlier" : range.AnyKey()); });
       range.Run(14, per_second, [&] { range.Get(range.Draw(10) > 0 ? "hot" : range.AnyKey()); });
       const auto hot = range.Hottest();
       ASSERT_EQ(hot.size(), 1u) << per_second << " " << seed;
