@@ -74,6 +74,7 @@ struct ForwardReply {
   std::vector<type::v1::RangeDescriptor> descriptors;
   StoreId leader_store;
   Duration retry_after{};  // As ForwardRequest::time_left.
+  std::string phases;      // See peer.v1.ForwardReply.
 };
 
 // A part of an encoded frame that holds one large element [H-28].

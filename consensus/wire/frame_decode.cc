@@ -332,6 +332,7 @@ void ReadField(const Field& field, ForwardReply* reply) {
   }
   field.Varint(6, &reply->leader_store);
   field.Varint(7, &reply->retry_after);
+  field.Bytes(8, &reply->phases);
 }
 
 void ReadField(const Field& field, Frame* frame) {

@@ -250,6 +250,7 @@ void PutReply(Sink& sink, const ForwardReply& reply) {
   }
   sink.Varint(6, reply.leader_store.value());
   sink.Varint(7, ToMicroseconds(reply.retry_after));
+  sink.Bytes(8, reply.phases);
 }
 
 template <typename Sink>

@@ -104,6 +104,7 @@ ForwardReply FullReply() {
   reply.descriptors = {descriptor, descriptor};
   reply.leader_store = StoreId(3);
   reply.retry_after = std::chrono::microseconds(77);
+  reply.phases = "phases";
   return reply;
 }
 

@@ -77,6 +77,19 @@ bool Proposals::Contains(const consensus::Entry& entry, const kv::Command& comma
       [&](const Proposal& proposal) { return IsProposalOf(proposal, entry, command); });
 }
 
+void Proposals::ReportApplicable(consensus::Instant now) {
+  if (last() == nullptr || !state_->group->HasApplicable()) return;
+  const consensus::Index applicable =
+      std::min(state_->group->core().commit_index(), state_->group->DurableIndex());
+  auto next =
+      std::partition_point(proposals_.begin() + static_cast<ptrdiff_t>(head_), proposals_.end(),
+                           [this](const Proposal& one) { return one.index <= reported_; });
+  for (; next != proposals_.end() && next->index <= applicable; ++next) {
+    next->completion->OnPhase(now, Phase::kApplying);
+  }
+  reported_ = applicable;
+}
+
 void Proposals::AckLeaderOnly(consensus::Index index, std::string body,
                               std::vector<Answer>* answers) {
   const auto proposal =

@@ -41,6 +41,8 @@ class Proposals {
   bool HasMergeStep() const;
   bool Contains(const consensus::Entry& entry, const kv::Command& command) const;
 
+  // Tells the callers whose entries are committed and durable here that only applying is left.
+  void ReportApplicable(consensus::Instant now);
   // Answers the proposal at `index` before it is applied [C-15]. Its second answer is discarded.
   void AckLeaderOnly(consensus::Index index, std::string body, std::vector<Answer>* answers);
   // Answers the proposals at or before the applied entry. `command` is null if the entry is no
@@ -79,6 +81,7 @@ class Proposals {
 
   std::vector<Proposal> proposals_;  // They are sorted by index.
   size_t head_ = 0;                  // The proposals before this one are answered.
+  consensus::Index reported_;        // ReportApplicable has got this far.
   std::optional<PendingChange> change_;
   std::optional<consensus::Instant> leadership_ended_;
 };

@@ -132,6 +132,7 @@ std::optional<consensus::LogPosition> Replica::Proceed(const ClockReading& now,
   if (request.generation.value() != state_.descriptor.generation()) {
     answers->push_back({request.completion, state_.Mismatch()});
   } else if (!kv::IsWrite(request.operation)) {
+    request.completion->OnPhase(now.boot, Phase::kApplying);
     reader_.Resume(std::move(pending));
   } else if (request.operation == kv::Operation::kClose && pending.has_waited) {
     Response closed;
@@ -155,6 +156,7 @@ void Replica::TendProposals(const ClockReading& now, consensus::Duration timeout
                             std::vector<Answer>* answers) {
   proposer_.TendLeaderOnly(now, answers);
   proposals_.Expire(now, timeout, answers);
+  proposals_.ReportApplicable(now.boot);
   freezes_.Tend(now, answers);
 }
 

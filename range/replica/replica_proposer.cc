@@ -151,6 +151,7 @@ std::optional<Response> ReplicaProposer::Propose(const ClockReading& now, const 
   if (request.operation == kv::Operation::kFreeze) {
     waits_until = std::min(request.deadline, now.boot + 2 * context_->lease_duration);
   }
+  request.completion->OnPhase(now.boot, Phase::kReplication);
   proposals_->Add({result.term, result.index, command->origin_sequence, request.operation,
                    request.completion, waits_until, arrived, request.body.size(), command->version},
                   answers);

@@ -75,6 +75,7 @@ void ReplicaReader::Submit(const ClockReading& now, Request request, std::vector
       read.refused = !core.RequestReadIndex(now, read.context);
     }
   }
+  request.completion->OnPhase(now.boot, read.context != 0 ? Phase::kReplication : Phase::kApplying);
   read.request = std::move(request);
   reads_.push_back(std::move(read));
 }
@@ -92,6 +93,7 @@ void ReplicaReader::Requeue(const ClockReading& now, ReadAnswer read) {
   read.pending.needed = core.commit_index();
   read.pending.context = next_read_context_++;
   read.pending.refused = !core.RequestReadIndex(now, read.pending.context);
+  read.pending.request.completion->OnPhase(now.boot, Phase::kReplication);
   reads_.push_back(std::move(read.pending));
 }
 
@@ -102,6 +104,7 @@ void ReplicaReader::OnReadIndex(const consensus::ReadIndexResult& result) {
     read.refused = result.failed;
     read.confirmed = !result.failed;
     if (read.confirmed) read.needed = std::max(read.needed, result.index);
+    if (read.confirmed) read.request.completion->OnPhase(context_->turn_began, Phase::kApplying);
   }
 }
 
@@ -262,6 +265,7 @@ std::optional<Response> ReplicaReader::KeepWaiting(const ClockReading& now,
       read.at_least > limit) {
     return RefuseAhead(context_->store, read.at_least, context_->versions->Now(), limit);
   }
+  read.request.completion->OnPhase(now.boot, Phase::kReplication);
   return proposer_->CloseAt(now, read.closed_at, answers);
 }
 

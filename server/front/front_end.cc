@@ -153,9 +153,15 @@ class FrontEnd::Impl {
                             std::bind_front(&HeadroomWatch::Report, &headroom)},
                            std::bind_front(&PermissionsFollower::OnChange, &permissions_follower)};
   Admission admission{options.fair, ports.store, &counters};
-  Dispatcher dispatcher{
-      options, ports,     &scheduler, &admission,
-      &router, &counters, &responder, std::bind_front(&MetaClient::LookUpOnce, &meta)};
+  Dispatcher dispatcher{options,
+                        ports,
+                        &scheduler,
+                        &admission,
+                        &router,
+                        &counters,
+                        &responder,
+                        std::bind_front(&MetaClient::LookUpOnce, &meta),
+                        std::bind_front(&CallTable::ReportStep, &calls)};
 
   Workers workers{&parts, ports.workers};
   LeaderFinder leaders{&parts, &options, &router, &dispatcher};
@@ -322,6 +328,8 @@ void FrontEnd::Cancel(CallId call) {
   impl_->calls.Cancel(call);
   impl_->pipeline_calls.Cancel(call);
 }
+
+void FrontEnd::ReportUnderWay(const ClockReading& now) { impl_->dispatcher.ReportUnderWay(now); }
 
 void FrontEnd::OnForward(const ClockReading& now, StoreId from, ForwardRequest request) {
   impl_->dispatcher.OnForward(now, from, std::move(request));

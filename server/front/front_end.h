@@ -62,6 +62,9 @@ class FrontEnd {
   // Forgets a call whose client has gone, and cancels its tasks. Requests that were already sent
   // may still be executed.
   void Cancel(CallId call);
+  // Tells the open calls where their unfinished requests are. Call it before a slow one is
+  // cancelled.
+  void ReportUnderWay(const ClockReading& now);
 
   // These two take the requests and replies that arrive from other stores.
   void OnForward(const ClockReading& now, StoreId from, ForwardRequest request);

@@ -115,7 +115,7 @@ Node::Node(const Flags& flags, std::function<void(const absl::Status&)> fatal)
       reporter_(&flags_, absl::StrCat(api::Version(), " (", api::Commit(), ")"), info_.Descriptor(),
                 &runtime_, ReporterPorts()),
       inspector_(
-          &reporter_, &clients_, tls_.caller(),
+          &reporter_, &clients_, dispatch_.slow_calls(), tls_.caller(),
           [this] { return store_.is_blocked() ? others_.ListProblems() : std::nullopt; },
           &registry_) {
   AddProcessMetrics(api::Version(), api::Commit(), &registry_);

@@ -58,6 +58,7 @@ struct Admission::Entry final : range::Completion {
   explicit Entry(Admission* admission) : owner(admission) {}
   void Done(Response response) override { owner->OnDone(this, std::move(response)); }
   void OnWaiting() override { owner->OnWaiting(this); }
+  void OnPhase(Instant now, range::Phase phase) override { completion->OnPhase(now, phase); }
 
   Admission* const owner;
   FairItem item;

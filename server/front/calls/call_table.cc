@@ -51,6 +51,10 @@ void CallTable::AnnounceResponse(CallId call, uint64_t bytes) {
   if (const auto it = calls_.find(call); it != calls_.end()) it->second->AnnounceResponse(bytes);
 }
 
+void CallTable::ReportStep(CallId call, const CallStep& step) const {
+  if (const auto it = calls_.find(call); it != calls_.end()) it->second->OnStep(step);
+}
+
 Task<> CallTable::Write(CallId call, absl::Cord response) {
   if (!Page(call, std::move(response))) co_await AwaitResume(call);
 }
@@ -71,7 +75,7 @@ void CallTable::Serve(CallId call, Task<CallResult> task) {
 
 void CallTable::Spawn(CallId call, Task<> task) {
   if (!Contains(call)) return;
-  work_.try_emplace(work_.end(), call, scheduler_)->second.tasks.Spawn(std::move(task));
+  work_.try_emplace(work_.end(), call, scheduler_, call)->second.tasks.Spawn(std::move(task));
 }
 
 Task<> CallTable::FinishAfter(CallId call, Task<CallResult> task) { Finish(call, co_await task); }

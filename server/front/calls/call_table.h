@@ -65,6 +65,8 @@ class CallTable {
   bool Page(CallId call, absl::Cord response);
   // See CallCompletion::AnnounceResponse. It does nothing if the call has gone.
   void AnnounceResponse(CallId call, uint64_t bytes);
+  // See CallCompletion::OnStep. It does nothing if the call has gone.
+  void ReportStep(CallId call, const CallStep& step) const;
   // Passes one page, and waits until the client is ready for the next.
   Task<> Write(CallId call, absl::Cord response);
   // Waits for FrontEnd::Resume, unless one has come since the last wait. Returns false if the
@@ -97,8 +99,8 @@ class CallTable {
   };
 
   struct Work {
-    explicit Work(Scheduler* scheduler)
-        : resumed(scheduler), tasks(scheduler, /*is_of_call=*/true) {}
+    Work(Scheduler* scheduler, CallId call)
+        : resumed(scheduler), tasks(scheduler, /*is_of_call=*/true, call) {}
     Wakeup resumed;
     TaskGroup tasks;
   };

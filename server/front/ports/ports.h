@@ -37,6 +37,8 @@ using consensus::StoreId;
 using range::LedRange;
 using range::ReplicaCounts;
 
+struct CallStep;  // See call_timeline.h.
+
 // How a call ended, in gRPC's terms.
 struct CallResult {
   absl::StatusCode code = absl::StatusCode::kOk;  // The numbers are those of gRPC.
@@ -71,6 +73,8 @@ class CallCompletion {
   // Reports, before Done, that `count` operations of a pipeline's message have ended with `code`.
   // `method` is their single call, or kPipeline if they have none.
   virtual void OnOperations(Rpc /*method*/, absl::StatusCode /*code*/, uint32_t /*count*/) {}
+  // Reports, before Done, where the call has waited. Most calls are too fast for that.
+  virtual void OnStep(const CallStep& /*step*/) {}
   // The messages of one pipeline share a number that no other stream has. 0 means no stream.
   virtual uint64_t stream_number() const { return 0; }
   // Takes the messages that have arrived behind the request. If there are none and the stream goes
@@ -240,6 +244,9 @@ struct ForwardReply {
   // It answers a write without an id, whose origin would wait for a lost reply until the deadline.
   // This is not sent.
   bool is_unrepeatable = false;
+  // How the store has spent its time on the request, or on the one that an inquiry is about. It is
+  // absent if that was less than range::kPhasesReportedFrom, and from programs of version 0.5.0.
+  std::optional<range::PhaseTimes> phases{};
 };
 
 // The front ends of other stores.

@@ -5,11 +5,15 @@
 
 #include "server/front/routing/forward_frame.h"
 
+#include <algorithm>
+#include <chrono>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <utility>
 
 #include "api/text/reason.h"
+#include "api/wire/big_endian.h"
 
 namespace rasputin::server {
 
@@ -23,6 +27,27 @@ bool IsKnownOperation(uint32_t number) {
   if (operation == kv::Operation::kNone) return true;
   return kv::FamilyOf(operation) != kv::Family::kNone &&
          !kv::HasTrait(operation, kv::Trait::kLocal);
+}
+
+std::string EncodePhases(const range::PhaseTimes& times) {
+  std::string encoded(1, static_cast<char>(times.last));
+  for (const Duration spent : times.spent) {
+    api::AppendBigEndian(spent / std::chrono::microseconds(1), 8, &encoded);
+  }
+  return encoded;
+}
+
+// A newer store may know further phases.
+std::optional<range::PhaseTimes> DecodePhases(absl::string_view encoded) {
+  constexpr uint64_t kDayUs = 86'400'000'000;
+  if (encoded.size() < 1 + 8 * range::kPhaseCount) return std::nullopt;
+  range::PhaseTimes times;
+  times.last = std::min(static_cast<range::Phase>(encoded[0]), range::Phase::kOther);
+  for (size_t i = 0; i < range::kPhaseCount; ++i) {
+    const uint64_t spent_us = api::ReadBigEndian(encoded.substr(1 + 8 * i, 8));
+    times.spent[i] = std::chrono::microseconds(std::min(spent_us, kDayUs));
+  }
+  return times;
 }
 
 }  // namespace
@@ -40,6 +65,7 @@ wire::ForwardReply ToFrame(const ForwardReply& reply) {
   frame.descriptors = reply.response.descriptors;
   frame.leader_store = reply.response.leader_store;
   frame.retry_after = reply.response.retry_after;
+  if (reply.phases.has_value()) frame.phases = EncodePhases(*reply.phases);
   return frame;
 }
 
@@ -69,6 +95,7 @@ ForwardReply FromFrame(const wire::ForwardReply& frame) {
   reply.response.descriptors = frame.descriptors;
   reply.response.leader_store = frame.leader_store;
   reply.response.retry_after = frame.retry_after;
+  reply.phases = DecodePhases(frame.phases);
   return reply;
 }
 

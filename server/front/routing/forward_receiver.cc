@@ -6,6 +6,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <optional>
 #include <string>
 #include <utility>
 
@@ -22,6 +23,18 @@ namespace {
 
 // This caps the time that another node may claim to have left.
 constexpr Duration kTimeLeftMax = std::chrono::hours(24);
+
+// Requests for changes wait on purpose.
+std::optional<range::PhaseTimes> PhasesToSend(Instant now, const LocalAttempts::Origin& origin) {
+  const range::PhaseTimes times = origin.phases.Read(now);
+  const kv::Operation operation = origin.forwarded->request.payload.operation;
+  if (times.Total() < range::kPhasesReportedFrom ||
+      origin.forwarded->request.kind != ForwardKind::kRange ||
+      kv::HasTrait(operation, kv::Trait::kFeed) || operation == kv::Operation::kKeyspaceChanges) {
+    return std::nullopt;
+  }
+  return times;
+}
 
 }  // namespace
 
@@ -45,6 +58,9 @@ void ForwardReceiver::OnInquiry(const ClockReading& now, StoreId from,
     if (!port_->IsHeldBack(from, about) && !WorksOn(now, from, about)) {
       reply.response.outcome = Outcome::kNotFound;
     }
+    if (const LocalAttempts::Origin* origin = local_->FindForwarded(from, about)) {
+      reply.phases = PhasesToSend(now.boot, *origin);
+    }
   }
   port_->Reply(from, std::move(reply));
 }
@@ -52,8 +68,9 @@ void ForwardReceiver::OnInquiry(const ClockReading& now, StoreId from,
 // Only a leader vouches for a request to its range. If any other replica takes this long, for
 // example because its disk hangs, then the leader will do better.
 bool ForwardReceiver::WorksOn(const ClockReading& now, StoreId from, uint64_t id) const {
-  const ForwardRequest* request = local_->FindForwarded(from, id);
-  if (request == nullptr) return false;
+  const LocalAttempts::Origin* origin = local_->FindForwarded(from, id);
+  if (origin == nullptr) return false;
+  const ForwardRequest* request = &origin->forwarded->request;
   if (request->kind != ForwardKind::kRange) return true;
   const auto replica = store_->FindReplica(now, request->payload.range);
   return replica.has_value() && replica->leader_store == self_;
@@ -77,8 +94,10 @@ void ForwardReceiver::OnStoreRequest(const ClockReading& now, StoreId from, Inst
   port_->Reply(from, std::move(reply));
 }
 
-void ForwardReceiver::OnLocalAnswer(const ClockReading& now, LocalAttempts::Forwarded* forwarded,
+void ForwardReceiver::OnLocalAnswer(const ClockReading& now, LocalAttempts::Origin* origin,
                                     Response response) {
+  const std::optional<range::PhaseTimes> phases = PhasesToSend(now.boot, *origin);
+  LocalAttempts::Forwarded* const forwarded = &*origin->forwarded;
   ForwardRequest request = std::move(forwarded->request);
   const StoreId from = forwarded->from;
   const StoreId hint = response.leader_store;
@@ -94,6 +113,7 @@ void ForwardReceiver::OnLocalAnswer(const ClockReading& now, LocalAttempts::Forw
   reply.is_unrepeatable = kv::IsWrite(request.payload.operation) && !request.payload.id.has_value();
   if (response.outcome == Outcome::kRangeMismatch) AddKnownRange(request, &response);
   reply.response = std::move(response);
+  reply.phases = phases;
   port_->Reply(from, std::move(reply));
 }
 

@@ -30,7 +30,7 @@ class ForwardReceiver {
 
   void OnForward(const ClockReading& now, StoreId from, ForwardRequest&& request);
   // This store has answered a request that OnForward has submitted.
-  void OnLocalAnswer(const ClockReading& now, LocalAttempts::Forwarded* forwarded,
+  void OnLocalAnswer(const ClockReading& now, LocalAttempts::Origin* origin,
                      range::Response response);
   // These two end a relayed request. `was_sent` says whether it may have reached its peer.
   void OnRelayAnswered(const PeerRequests::Sent& relayed, ForwardReply reply);

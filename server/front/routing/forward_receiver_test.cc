@@ -34,7 +34,7 @@ class ForwardReceiverTest : public testing::Test, protected RoutingBench {
     response.leader_store = StoreId(leader);
     store.requests.back().completion->Done(response);
     local.TakeAnswers([this](LocalAttempts::Origin* origin, range::Response&& answer) {
-      receiver_.OnLocalAnswer(now, &origin->forwarded.value(), std::move(answer));
+      receiver_.OnLocalAnswer(now, origin, std::move(answer));
     });
   }
   // Store 2 asks about its request.

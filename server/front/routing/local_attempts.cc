@@ -13,11 +13,14 @@ void LocalAttempts::Attempt::Done(range::Response response) {
   sink->emplace_back(origin.attempt_id, std::move(response));
 }
 
-LocalAttempts::Attempt* LocalAttempts::Add() {
+LocalAttempts::Attempt* LocalAttempts::Add(Instant now, ForwardKind kind) {
   const uint64_t id = ids_->Next();
   Attempt* attempt =
       attempts_.emplace(id, std::make_unique<Attempt>(&answers_)).first->second.get();
   attempt->origin.attempt_id = id;
+  attempt->origin.phases.since = now;
+  attempt->origin.phases.times.last =
+      kind == ForwardKind::kRange ? range::Phase::kAdmission : range::Phase::kOther;
   return attempt;
 }
 
@@ -32,7 +35,12 @@ std::unique_ptr<LocalAttempts::Attempt> LocalAttempts::Remove(uint64_t attempt_i
   return attempt;
 }
 
-const ForwardRequest* LocalAttempts::FindForwarded(StoreId from, uint64_t id) const {
+const range::PhaseClock* LocalAttempts::PhasesOf(uint64_t attempt_id) const {
+  const auto entry = attempts_.find(attempt_id);
+  return entry == attempts_.end() ? nullptr : &entry->second->origin.phases;
+}
+
+const LocalAttempts::Origin* LocalAttempts::FindForwarded(StoreId from, uint64_t id) const {
   const auto entry = forwarded_.find({from.value(), id});
   return entry == forwarded_.end() ? nullptr : entry->second;
 }
@@ -40,7 +48,7 @@ const ForwardRequest* LocalAttempts::FindForwarded(StoreId from, uint64_t id) co
 LocalAttempts::Ticket LocalAttempts::Submit(const ClockReading& now, uint64_t call_id,
                                             const RangeCall& call) {
   CHECK_NE(call_id, 0u);
-  Attempt* attempt = Add();
+  Attempt* attempt = Add(now.boot, call.kind);
   attempt->origin.call_id = call_id;
   Ticket ticket;
   ticket.attempt_id = attempt->origin.attempt_id;
@@ -58,12 +66,12 @@ LocalAttempts::Ticket LocalAttempts::Submit(const ClockReading& now, uint64_t ca
 
 void LocalAttempts::SubmitForwarded(const ClockReading& now, StoreId from, Instant deadline,
                                     ForwardRequest&& request) {
-  Attempt* attempt = Add();
+  Attempt* attempt = Add(now.boot, request.kind);
   Forwarded& forwarded = attempt->origin.forwarded.emplace();
   forwarded.from = from;
   forwarded.deadline = deadline;
   forwarded.request = std::move(request);
-  forwarded_[{from.value(), forwarded.request.id}] = &forwarded.request;
+  forwarded_[{from.value(), forwarded.request.id}] = &attempt->origin;
   const ForwardKind kind = forwarded.request.kind;
   const range::RangeRequest& payload = forwarded.request.payload;
   if (IsAnsweredLater(kind)) return handler_->AnswerLater(now, kind, payload, attempt);

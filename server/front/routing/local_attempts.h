@@ -35,6 +35,7 @@ class LocalAttempts {
     uint64_t attempt_id = 0;
     uint64_t call_id = 0;
     std::optional<Forwarded> forwarded;
+    range::PhaseClock phases;
   };
   struct Ticket {
     uint64_t attempt_id = 0;
@@ -53,7 +54,9 @@ class LocalAttempts {
   // Returns true if the store has not received the request. After its deadline it never will.
   bool IsQueued(uint64_t admission_id) const { return admission_->IsQueued(admission_id); }
   // Returns the request of `from` with this id, or null if its answer has been taken.
-  const ForwardRequest* FindForwarded(StoreId from, uint64_t id) const;
+  const Origin* FindForwarded(StoreId from, uint64_t id) const;
+  // Returns null unless this is an attempt at this store, and its answer has not been taken.
+  const range::PhaseClock* PhasesOf(uint64_t attempt_id) const;
 
   bool HasAnswers() const { return !answers_.empty(); }
   // Calls `take(Origin*, range::Response&&)` for each answer in the order of arrival, and returns
@@ -79,12 +82,13 @@ class LocalAttempts {
     explicit Attempt(Answers* answers) : sink(answers) {}
 
     void Done(range::Response response) override;
+    void OnPhase(Instant now, range::Phase phase) override { origin.phases.Enter(now, phase); }
 
     Answers* const sink;
     Origin origin;
   };
 
-  Attempt* Add();
+  Attempt* Add(Instant now, ForwardKind kind);
   std::unique_ptr<Attempt> Remove(uint64_t attempt_id);
 
   Admission* const admission_;
@@ -92,7 +96,7 @@ class LocalAttempts {
   IdSequence* const ids_;
   absl::flat_hash_map<uint64_t, std::unique_ptr<Attempt>> attempts_;  // It is never iterated.
   // The key is the sender's store and id. The map is never iterated.
-  absl::flat_hash_map<std::pair<uint64_t, uint64_t>, const ForwardRequest*> forwarded_;
+  absl::flat_hash_map<std::pair<uint64_t, uint64_t>, const Origin*> forwarded_;
   Answers answers_;
   Answers spare_answers_;  // It is empty, and keeps memory for `answers_`.
 };

@@ -62,6 +62,8 @@ const ClockReading& Scheduler::now() const {
 
 uint64_t Scheduler::stamp() const { return running_ == nullptr ? UINT64_MAX : running_->stamp_; }
 
+uint64_t Scheduler::call() const { return running_ == nullptr ? 0 : running_->call_; }
+
 void Scheduler::SetStamp(uint64_t stamp) {
   if (running_ != nullptr && running_->is_of_call_) running_->stamp_ = stamp;
 }

@@ -92,6 +92,8 @@ class Scheduler {
   // other tasks have UINT64_MAX, and cannot set it. It becomes RangeCall::renames.
   uint64_t stamp() const;
   void SetStamp(uint64_t stamp);
+  // Returns the id of the call that the running task serves, or 0. Groups pass it on likewise.
+  uint64_t call() const;
 
  private:
   friend class TaskGroup;

@@ -8,10 +8,11 @@
 
 namespace rasputin::server {
 
-TaskGroup::TaskGroup(Scheduler* scheduler, bool is_of_call)
+TaskGroup::TaskGroup(Scheduler* scheduler, bool is_of_call, uint64_t call)
     : Timer(scheduler),
       is_of_call_(is_of_call ||
                   (scheduler->running_ != nullptr && scheduler->running_->is_of_call_)),
+      call_(call != 0 ? call : scheduler->call()),
       shrunk_(scheduler) {}
 
 TaskGroup::~TaskGroup() {

@@ -21,7 +21,7 @@ namespace rasputin::server {
 
 class TaskGroup : private Scheduler::Timer {
  public:
-  explicit TaskGroup(Scheduler* scheduler, bool is_of_call = false);
+  explicit TaskGroup(Scheduler* scheduler, bool is_of_call = false, uint64_t call = 0);
   // A task must not destroy a group that it runs in, but may cancel it.
   ~TaskGroup() override;
 
@@ -63,6 +63,7 @@ class TaskGroup : private Scheduler::Timer {
   void Fire() override;
 
   const bool is_of_call_;
+  const uint64_t call_;                  // See Scheduler::call.
   mutable uint64_t stamp_ = UINT64_MAX;  // See Scheduler::stamp.
   Condition shrunk_;
   Members members_;

@@ -25,6 +25,7 @@
 #include "rasputin/type/v1/collection.pb.h"
 #include "rasputin/v1/error.pb.h"
 #include "server/front/front_end.h"
+#include "server/front/ports/call_timeline.h"
 
 namespace rasputin::server {
 
@@ -36,6 +37,9 @@ struct FakeCall final : CallCompletion {
   void Done(CallResult call_result) override;
   CallInput TakeInput() override { return {std::exchange(input.messages, {}), input.ended}; }
   bool IsPageWaiting() const override { return page_waits; }
+  void OnStep(const CallStep& step) override {
+    if (timeline.has_value()) timeline->Add(step);
+  }
 
   bool ok() const { return result.has_value() && result->code == absl::StatusCode::kOk; }
   rasputin::v1::ErrorDetail Detail() const;
@@ -64,6 +68,7 @@ struct FakeCall final : CallCompletion {
   std::vector<size_t> part_sizes;           // It has all parts of announced responses.
   uint64_t announced_bytes = 0;             // The size of the response that is not whole yet.
   absl::Cord joined_parts;
+  std::optional<CallTimeline> timeline;  // It gets the steps if the test sets it.
   Rpc method = Rpc::kKvGet;
   uint64_t store = 0;
   CallId id = 0;

@@ -40,6 +40,7 @@ struct CommitCall {
   // It must live as long as the task of the call.
   bool* was_turned_away = nullptr;
   uint64_t renames = UINT64_MAX;  // See RangeCall. The coordinator sets it.
+  CallId caller = 0;              // The same holds for this.
 };
 
 }  // namespace rasputin::server

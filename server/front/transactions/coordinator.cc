@@ -59,6 +59,7 @@ Coordinator::~Coordinator() = default;
 
 Task<RangeAnswer> Coordinator::Commit(CommitCall call) {
   call.renames = std::min(scheduler_->stamp(), router_->renames());
+  call.caller = scheduler_->call();
   const KeyExtent extent = ExtentOf(*call.transaction);
   // Without a route, the dispatcher finds out whether the keys lie in one range.
   const range::RangeDescriptor* range = router_->Locate(extent.first_key);

@@ -151,7 +151,8 @@ void CallDispatch::AddRoute(const std::string& path, const RpcRow& row) {
   // The label is "/package.Service/Method" without the package.
   const std::string label = path.substr(path.rfind('.', path.rfind('/')) + 1);
   route_by_path_[path] = static_cast<int>(routes_.size());
-  routes_.push_back({row, label, AddRequestHistogram(registry_, label)});
+  const bool may_be_slow = IsCallForData(label) || row.rpc == Rpc::kKvPipeline;
+  routes_.push_back({row, label, AddRequestHistogram(registry_, label), may_be_slow});
 }
 
 int CallDispatch::RouteOf(const std::string& path) {
@@ -161,6 +162,7 @@ int CallDispatch::RouteOf(const std::string& path) {
 
 void CallDispatch::OnCall(ServerCall* call) {
   if (call->method < 0) call->method = RouteOf(call->path());
+  call->keeps_steps = routes_[call->method].may_be_slow;
   if (call->shape() == CallShape::kPipeline) return OnPipelineMessage(call);
   Dispatch(call);
 }
@@ -188,7 +190,7 @@ void CallDispatch::OnOperations(PipelineCall* call, Rpc method, absl::StatusCode
   // The first route is that of unknown methods.
   const auto route = std::find_if(routes_.begin() + 1, routes_.end(),
                                   [method](const Route& one) { return one.rpc == method; });
-  Count(&*route, static_cast<int>(code), call->started(), count);
+  Count(&*route, static_cast<int>(code), Now() - call->started(), count);
 }
 
 bool CallDispatch::RefuseCaller(ServerCall* call, const Route& route) {
@@ -292,6 +294,7 @@ bool CallDispatch::WaitIfTooMany(ServerCall* call) {
   if (bounds_.BreachOf(ClaimInLine(call)).has_value()) return false;
   bounds_.Enter(ClaimInLine(call));
   waiting_.Add(call, claim.is_small());
+  call->OnStep(CallStep::Mark(Now(), range::Phase::kAdmission));
   return true;
 }
 
@@ -307,6 +310,7 @@ void CallDispatch::StartWaiting() {
     while (ServerCall* call = waiting_.First(is_small)) {
       if (bounds_.BreachOf(ClaimOf(call, call->request_bytes())).has_value()) break;
       StopWaiting(call);
+      call->OnStep(CallStep::Mark(Now(), range::Phase::kOther));
       StartAtFront(call);
     }
   }
@@ -328,6 +332,7 @@ void CallDispatch::HoldOrRefuse(ServerCall* call) {
   call->front_bytes = call->request_bytes();
   bounds_.Enter(ClaimOf(call, call->front_bytes));
   held_.Add(call, until);
+  call->OnStep(CallStep::Mark(Now(), range::Phase::kRouting));
   if (until >= held_wake_) return;
   held_wake_ = until;
   wake_for_held_(until);
@@ -350,6 +355,7 @@ void CallDispatch::ExpireHeld(consensus::Instant now) {
 void CallDispatch::ReconsiderHeld() {
   for (ServerCall* call : held_.Take(consensus::Instant::max())) {
     ReleaseHeld(call);
+    call->OnStep(CallStep::Mark(Now(), range::Phase::kOther));
     Dispatch(call);
   }
 }
@@ -445,18 +451,24 @@ void CallDispatch::ToSlow(ServerCall* call) {
   const bool explains_damage = !loop_->attached() && store_expected_ && !lost_.empty() &&
                                call->path() == "/rasputin.admin.v1.ClusterService/ListProblems";
   if (!explains_damage && !IsReadyFor(call)) return HoldOrRefuse(call);
-  slow_calls_[++last_slow_] = call;
+  background_calls_[++last_slow_] = call;
   if (!start_slow_(last_slow_, call->path(), call->TakeRequest())) {
     FinishSlow(last_slow_, TooBusy());
   }
 }
 
 void CallDispatch::FinishSlow(uint64_t number, const CallResult& result) {
-  const auto found = slow_calls_.find(number);
-  if (found == slow_calls_.end()) return;  // The client has gone.
+  const auto found = background_calls_.find(number);
+  if (found == background_calls_.end()) return;  // The client has gone.
   ServerCall* call = found->second;
-  slow_calls_.erase(found);
-  call->Done(result);
+  background_calls_.erase(found);
+  CallResult shown = result;
+  // Several callers share one overview, so it comes with all keys.
+  if (routes_[call->method].rpc == Rpc::kClusterGetOverview && call->caller != nullptr &&
+      call->caller->sight != nullptr) {
+    shown.body = WithholdKeysOfSlowCalls(*call->caller->sight, std::move(shown.body));
+  }
+  call->Done(std::move(shown));
 }
 
 void CallDispatch::OnPageWritten(ServerCall* call) {
@@ -468,11 +480,15 @@ void CallDispatch::OnGone(ServerCall* call) {
   if (stand_in != nullptr) call = stand_in.get();
   if (held_.Remove(call)) ReleaseHeld(call);
   if (StopWaiting(call)) StartWaiting();
+  if (call->at_front && loop_->attached() && routes_[call->method].may_be_slow &&
+      SlowCalls::IsSlow(*call, Now())) {
+    loop_->front()->ReportUnderWay(ReadClocks());
+  }
   if (call->at_front) loop_->CancelCall(call);
   LeaveFront(call);
   init_calls_.erase(call);
-  for (auto it = slow_calls_.begin(); it != slow_calls_.end();) {
-    it = it->second == call ? slow_calls_.erase(it) : std::next(it);
+  for (auto it = background_calls_.begin(); it != background_calls_.end();) {
+    it = it->second == call ? background_calls_.erase(it) : std::next(it);
   }
   health_.Forget(call);
 }
@@ -503,16 +519,25 @@ void CallDispatch::OnFinished(ServerCall* call, int code) {
   const std::unique_ptr<PipelineCall> stand_in = TakeStandIn(call);
   LeaveFront(stand_in != nullptr ? stand_in.get() : call);
   const int index = call->method < 0 ? RouteOf(call->path()) : call->method;
-  Count(&routes_[index], code, call->started(), 1);
+  Route& route = routes_[index];
+  const consensus::Instant now = Now();
+  Count(&route, code, now - call->started(), 1);
+  if (!route.may_be_slow || !SlowCalls::IsSlow(*call, now)) return;
+  // The message of a pipeline succeeds even if its operations fail.
+  const absl::StatusCode outcome = code == 0 && stand_in != nullptr
+                                       ? stand_in->first_failure()
+                                       : static_cast<absl::StatusCode>(code);
+  slow_calls_.Add(ReadClocks(), *call, route.label, outcome,
+                  loop_->attached() ? &loop_->front()->router() : nullptr);
 }
 
-void CallDispatch::Count(Route* route, int code, consensus::Instant started, uint32_t count) {
+void CallDispatch::Count(Route* route, int code, consensus::Duration duration, uint32_t count) {
   Counter*& outcome = route->outcomes[code >= 0 && code < kCodes ? code : 2];
   if (outcome == nullptr) {
     outcome = AddRequestCounter(registry_, route->label, code);
   }
   outcome->Add(count);
-  route->seconds->Record(Now() - started, count, code);
+  route->seconds->Record(duration, count);
 }
 
 void CallDispatch::FinishInit(const CallResult& result) {

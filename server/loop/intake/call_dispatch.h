@@ -1,5 +1,5 @@
 // Passes each client call to the front end, to health checking, to reflection or to a background
-// thread. It also counts and times every call.
+// thread. It also counts and times every call, and keeps the slow ones.
 //
 // If the node has no store but will soon have one, calls are held within their deadlines and
 // limits. Otherwise they are refused with a message that says what to do about the node. Once the
@@ -27,6 +27,7 @@
 #include "server/loop/intake/health_service.h"
 #include "server/loop/intake/held_calls.h"
 #include "server/loop/intake/pipeline_call.h"
+#include "server/loop/intake/slow_calls.h"
 #include "server/loop/intake/waiting_calls.h"
 #include "server/loop/turn/event_loop.h"
 #include "server/net/rpc/server_call.h"
@@ -87,6 +88,8 @@ class CallDispatch final : public CallSink, private PipelineCall::Observer {
   // Answers everybody who waits for an initialisation.
   void FinishInit(const CallResult& result);
   HealthService* health() { return &health_; }
+  // Any thread may use the result.
+  const SlowCalls* slow_calls() const { return &slow_calls_; }
 
   void OnCall(ServerCall* call) override;
   void OnPageWritten(ServerCall* call) override;
@@ -101,6 +104,7 @@ class CallDispatch final : public CallSink, private PipelineCall::Observer {
   struct Route : RpcRow {
     std::string label;  // An example is "KvService/Get".
     Histogram* seconds = nullptr;
+    bool may_be_slow = false;  // It is a call for data, and does not wait on purpose.
     std::array<Counter*, kCodes> outcomes{};
   };
 
@@ -113,7 +117,7 @@ class CallDispatch final : public CallSink, private PipelineCall::Observer {
   std::unique_ptr<PipelineCall> TakeStandIn(ServerCall* call);
   void OnOperations(PipelineCall* call, Rpc method, absl::StatusCode code, uint32_t count) override;
   // Adds `count` answers to the metrics.
-  void Count(Route* route, int code, consensus::Instant started, uint32_t count);
+  void Count(Route* route, int code, consensus::Duration duration, uint32_t count);
   // Stops counting the call against the limits, if the front end had it.
   void LeaveFront(ServerCall* call);
   // Refuses the call and returns true if the port could not check its caller, and he may not call.
@@ -168,7 +172,8 @@ class CallDispatch final : public CallSink, private PipelineCall::Observer {
   std::set<ServerCall*> init_calls_;
   StartSlow start_slow_;
   uint64_t last_slow_ = 0;
-  std::map<uint64_t, ServerCall*> slow_calls_;
+  std::map<uint64_t, ServerCall*> background_calls_;
+  SlowCalls slow_calls_;
   // The key is the message. This map is never iterated.
   absl::flat_hash_map<ServerCall*, std::unique_ptr<PipelineCall>> stand_ins_;
 };

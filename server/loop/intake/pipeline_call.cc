@@ -50,6 +50,7 @@ bool PipelineCall::Page(absl::Cord response) { return message_->Page(std::move(r
 
 void PipelineCall::OnOperations(Rpc single, absl::StatusCode code, uint32_t count) {
   unanswered_ -= count;
+  if (first_failure_ == absl::StatusCode::kOk) first_failure_ = code;
   message_->OnOperations(single, code, count);
   observer_->OnOperations(this, single, code, count);
 }

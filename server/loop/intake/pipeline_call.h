@@ -34,6 +34,8 @@ class PipelineCall final : public ServerCall {
   const char* problem() const { return problem_; }
   // Counts the operations without a result.
   uint32_t unanswered() const { return unanswered_; }
+  // Returns the code of the first operation that has failed, or OK.
+  absl::StatusCode first_failure() const { return first_failure_; }
   // Answers all but the first `kept` operations with `error`, and removes them from the request.
   // The request must not have been taken.
   void RefuseBeyond(uint64_t kept, const CallResult& error);
@@ -41,6 +43,7 @@ class PipelineCall final : public ServerCall {
   uint64_t stream_number() const override { return message_->stream_number(); }
   bool Page(absl::Cord response) override;
   void OnOperations(Rpc single, absl::StatusCode code, uint32_t count) override;
+  void OnStep(const CallStep& step) override { message_->OnStep(step); }
   void Done(CallResult result) override;
 
  private:
@@ -48,6 +51,7 @@ class PipelineCall final : public ServerCall {
   Observer* const observer_;
   const char* problem_ = nullptr;
   uint32_t unanswered_ = 0;
+  absl::StatusCode first_failure_ = absl::StatusCode::kOk;
 };
 
 }  // namespace rasputin::server

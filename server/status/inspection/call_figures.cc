@@ -11,11 +11,24 @@
 #include <utility>
 #include <vector>
 
-#include "server/status/inspection/call_history.h"
+#include "server/front/heat/window.h"
+#include "server/loop/intake/slow_calls.h"
 #include "server/telemetry/metrics/metrics.h"
 
 namespace rasputin::server {
 namespace {
+
+constexpr size_t kSlowCallsShownMax = 20;
+// A wrong clock is corrected by whole steps, so that a call keeps its time from survey to survey.
+constexpr int64_t kClockStepMs = 10'000;
+
+// Sorts the calls, the slowest first, and keeps the first few.
+void KeepSlowest(std::vector<admin::v1::SlowCall>* calls) {
+  std::stable_sort(calls->begin(), calls->end(), [](const auto& one, const auto& other) {
+    return one.duration_us() > other.duration_us();
+  });
+  calls->resize(std::min(kSlowCallsShownMax, calls->size()));
+}
 
 struct ClusterCalls {
   void Add(const inspection::v1::CallCounts& counts) {
@@ -42,6 +55,45 @@ struct ClusterCalls {
 };
 
 }  // namespace
+
+void ReportSlowCalls(const inspection::v1::InspectRequest& request, int64_t now_ms,
+                     std::vector<admin::v1::SlowCall> newest,
+                     inspection::v1::InspectResponse* response) {
+  if (request.now_ms() > uint64_t{1} << 60) return;
+  const int64_t offset_ms = heat_map::RoundDown(
+      static_cast<int64_t>(request.now_ms()) - now_ms + kClockStepMs / 2, kClockStepMs);
+  for (admin::v1::SlowCall& call : newest) call.set_at_ms(call.at_ms() + offset_ms);
+  if (response->has_activity()) {
+    newest.resize(std::min<size_t>(newest.size(), request.slow_calls_max()));
+    response->mutable_activity()->mutable_slow_calls()->Add(newest.begin(), newest.end());
+  } else if (response->has_calls()) {
+    const int64_t start_ms = heat_map::WindowOf(request.heat(), request.now_ms()).start_ms;
+    std::erase_if(newest, [start_ms](const admin::v1::SlowCall& call) {
+      return static_cast<int64_t>(call.at_ms()) < start_ms;
+    });
+    KeepSlowest(&newest);
+    for (admin::v1::SlowCall& call : newest) RemoveKeyOfSlowCall(&call);
+    response->mutable_calls()->mutable_slowest()->Add(newest.begin(), newest.end());
+  }
+}
+
+void AddSlowCalls(const Survey& survey, size_t max, admin::v1::GetOverviewResponse* overview) {
+  std::vector<std::pair<const admin::v1::SlowCall*, uint64_t>> calls;
+  for (const SurveyedStore& store : survey.stores) {
+    for (const admin::v1::SlowCall& call : store.answer.activity().slow_calls()) {
+      calls.emplace_back(&call, store.id());
+    }
+  }
+  std::stable_sort(calls.begin(), calls.end(), [](const auto& one, const auto& other) {
+    return one.first->at_ms() > other.first->at_ms();
+  });
+  calls.resize(std::min(max, calls.size()));
+  for (const auto& [call, store] : calls) {
+    admin::v1::SlowCall* listed = overview->add_slow_calls();
+    *listed = *call;
+    listed->set_store_id(store);
+  }
+}
 
 void AddCallFigures(const Survey& survey, admin::v1::GetHeatMapResponse* map) {
   uint64_t since_ms = UINT64_MAX;
@@ -73,7 +125,7 @@ void AddCallFigures(const Survey& survey, admin::v1::GetHeatMapResponse* map) {
     figures->set_p50_us(sum.QuantileUs(0.5));
     figures->set_p99_us(sum.QuantileUs(0.99));
   }
-  KeepSlowest(kSlowCallsShownMax, &slowest);
+  KeepSlowest(&slowest);
   for (admin::v1::SlowCall& call : slowest) *map->add_slowest_calls() = std::move(call);
 }
 

@@ -3,11 +3,8 @@
 #include "server/status/inspection/call_history.h"
 
 #include <algorithm>
-#include <iterator>
-#include <string>
 #include <utility>
 
-#include "absl/status/status.h"
 #include "absl/strings/match.h"
 #include "absl/strings/strip.h"
 #include "server/telemetry/metrics/request_metrics.h"
@@ -15,38 +12,12 @@
 namespace rasputin::server {
 namespace {
 
-constexpr size_t kSlowCallsOfStepMax = 5;
-
-constexpr absl::string_view kDataServices[] = {
-    "KvService",     "TxnService",        "LeaseService",   "LockService",   "LogService",
-    "ObjectService", "TimeseriesService", "MetricsService", "RemoteStorage", "KV",
-    "Lease"};
-// These wait on purpose, except for a pipeline, whose operations count as single calls already.
-constexpr absl::string_view kUncountedMethods[] = {"KvService/Pipeline",   "LockService/Acquire",
-                                                   "LogService/Read",      "LogService/Poll",
-                                                   "Lease/LeaseKeepAlive", "TxnService/AwaitTurn"};
-
 absl::string_view MethodOfLabels(absl::string_view labels) {
   labels = absl::StripPrefix(labels, "method=\"");
   return labels.substr(0, labels.find('"'));
 }
 
-bool IsCallForData(absl::string_view method) {
-  const auto has = [](const auto& names, absl::string_view name) {
-    return std::find(std::begin(names), std::end(names), name) != std::end(names);
-  };
-  return has(kDataServices, method.substr(0, method.find('/'))) && !has(kUncountedMethods, method);
-}
-
 }  // namespace
-
-void KeepSlowest(size_t count, std::vector<admin::v1::SlowCall>* calls) {
-  std::stable_sort(calls->begin(), calls->end(), [](const auto& one, const auto& other) {
-    return one.duration_us() > other.duration_us();
-  });
-  calls->resize(std::min(count, calls->size()));
-  *calls = std::vector(*calls);
-}
 
 void CallHistory::Step::Add(const Step& other) {
   for (size_t i = 0; i < buckets.size(); ++i) buckets[i] += other.buckets[i];
@@ -61,15 +32,8 @@ CallHistory::Step CallHistory::ReadMetrics() const {
     }
   }
   for (const auto& [labels, histogram] : registry_->ListHistograms(kRequestHistogramName)) {
-    const absl::string_view method = MethodOfLabels(labels);
-    if (!IsCallForData(method)) continue;
+    if (!IsCallForData(MethodOfLabels(labels))) continue;
     for (int i = 0; i <= Histogram::kBuckets; ++i) read.buckets[i] += histogram->Count(i);
-    const Histogram::Longest longest = histogram->TakeLongest();
-    if (longest.microseconds == 0) continue;
-    admin::v1::SlowCall& call = read.slowest.emplace_back();
-    call.set_method(std::string(method));
-    call.set_duration_us(longest.microseconds);
-    call.set_code(absl::StatusCodeToString(static_cast<absl::StatusCode>(longest.tag)));
   }
   return read;
 }
@@ -82,17 +46,11 @@ void CallHistory::Sample(int64_t now_ms) {
   totals_.Add(added);
   const int64_t at_ms = std::exchange(sampled_ms_, now_ms);
   since_ms_ = std::min(since_ms_, now_ms);
-  for (admin::v1::SlowCall& call : added.slowest) call.set_at_ms(at_ms);
-  const bool idle = added.buckets == Step().buckets && added.errors == 0 && added.slowest.empty();
+  const bool idle = added.buckets == Step().buckets && added.errors == 0;
   for (size_t i = 0; i < steps_.size(); ++i) {
     const heat_map::Resolution& resolution = heat_map::kResolutions[i];
     std::map<int64_t, Step>& steps = steps_[i];
-    if (!idle) {
-      Step& step = steps[heat_map::RoundDown(at_ms, resolution.step_ms)];
-      step.Add(added);
-      step.slowest.insert(step.slowest.end(), added.slowest.begin(), added.slowest.end());
-      KeepSlowest(kSlowCallsOfStepMax, &step.slowest);
-    }
+    if (!idle) steps[heat_map::RoundDown(at_ms, resolution.step_ms)].Add(added);
     steps.erase(steps.begin(),
                 steps.lower_bound(now_ms - resolution.span_ms() - resolution.step_ms));
     // A clock that was set back has left steps in the future.
@@ -113,23 +71,16 @@ inspection::v1::CallReport CallHistory::Report(const admin::v1::GetHeatMapReques
   report.set_since_ms(std::max<int64_t>(0, since_ms_ + offset_ms));
   report.set_until_ms(std::max<int64_t>(0, sampled_ms_ + offset_ms));
   std::map<int64_t, Step> columns;
-  std::vector<admin::v1::SlowCall> slowest;
   for (const auto& [own_start_ms, step] : steps_[window.resolution]) {
     const int64_t start_ms = own_start_ms + offset_ms;
     if (start_ms < window.start_ms || start_ms >= window.end_ms()) continue;
     columns[window.StartOf((start_ms - window.start_ms) / window.column_ms)].Add(step);
-    slowest.insert(slowest.end(), step.slowest.begin(), step.slowest.end());
   }
   for (const auto& [start_ms, sum] : columns) {
     inspection::v1::CallCounts* counts = report.add_columns();
     counts->set_start_ms(start_ms);
     counts->mutable_buckets()->Add(sum.buckets.begin(), sum.buckets.end());
     counts->set_errors(sum.errors);
-  }
-  KeepSlowest(kSlowCallsShownMax, &slowest);
-  for (admin::v1::SlowCall& call : slowest) {
-    call.set_at_ms(call.at_ms() + offset_ms);
-    *report.add_slowest() = std::move(call);
   }
   return report;
 }

@@ -7,11 +7,9 @@
 #define RASPUTIN_SERVER_STATUS_INSPECTION_CALL_HISTORY_H_
 
 #include <array>
-#include <cstddef>
 #include <cstdint>
 #include <map>
 #include <mutex>
-#include <vector>
 
 #include "rasputin/admin/v1/inspection.pb.h"
 #include "rasputin/inspection/v1/inspection.pb.h"
@@ -19,11 +17,6 @@
 #include "server/telemetry/metrics/metrics.h"
 
 namespace rasputin::server {
-
-inline constexpr size_t kSlowCallsShownMax = 20;
-
-// Sorts the calls, the slowest first, and keeps at most `count`.
-void KeepSlowest(size_t count, std::vector<admin::v1::SlowCall>* calls);
 
 class CallHistory {
  public:
@@ -44,10 +37,9 @@ class CallHistory {
 
     std::array<uint64_t, Histogram::kBuckets + 1> buckets{};
     uint64_t errors = 0;
-    std::vector<admin::v1::SlowCall> slowest;
   };
 
-  // Returns the counts since the node's start, and the slowest calls since the last reading.
+  // Returns the counts since the node's start.
   Step ReadMetrics() const;
 
   const MetricsRegistry* const registry_;

@@ -5,6 +5,7 @@
 #include <chrono>
 #include <cstdint>
 #include <string>
+#include <vector>
 
 #include "api/messages/message_text.h"
 #include "gtest/gtest.h"
@@ -24,8 +25,7 @@ struct CalledNode {
 
   void Answer(const std::string& method, int count, int microseconds, int code = 0) {
     AddRequestCounter(&registry, method, code)->Add(count);
-    AddRequestHistogram(&registry, method)
-        ->Record(std::chrono::microseconds(microseconds), count, code);
+    AddRequestHistogram(&registry, method)->Record(std::chrono::microseconds(microseconds), count);
   }
 
   void Join(Survey* survey) {
@@ -68,10 +68,35 @@ TEST(CallHistory, FiguresAreOfAllStoresEvenIfAClockIsWrong) {
             "per_second: 100 errors_per_second: 2 p50_us: 97 p99_us: 49152");
   EXPECT_TRUE(map.columns(2).has_calls());
   EXPECT_EQ(api::MessageText(map.columns(2).calls()), "");
+}
+
+TEST(CallFigures, SlowCallsGetTheTimesOfTheAskerAndHaveKeysOnlyInTheOverview) {
+  constexpr int64_t kAheadMs = 3'600'000;
+  std::vector<admin::v1::SlowCall> newest(3);
+  for (int i = 0; i < 3; ++i) {
+    newest[i].set_at_ms(kFirstCallMs + kAheadMs - i * (i - 1) * kAheadMs - i);
+    newest[i].set_duration_us(600'000 + i);
+    newest[i].set_key("k");
+  }
+  inspection::v1::InspectRequest request;
+  request.set_now_ms(kAskedMs);
+  request.set_slow_calls_max(1);
+  Survey survey;
+  SurveyedStore& store = survey.stores.emplace_back();
+  store.descriptor.set_store_id(2);
+  store.answer.mutable_calls();
+  ReportSlowCalls(request, kAskedMs + kAheadMs + 3, newest, &store.answer);
+  const admin::v1::GetHeatMapResponse map = MapOfCalls(survey);
   ASSERT_EQ(map.slowest_calls_size(), 2);
   EXPECT_EQ(api::MessageText(map.slowest_calls(0)),
-            R"(at_ms: 1800000000000 store_id: 2 method: "TxnService/Commit" duration_us: 50000 )"
-            R"(code: "UNAVAILABLE")");
+            "at_ms: 1799999999999 store_id: 2 duration_us: 600001");
+
+  store.answer.mutable_activity();
+  ReportSlowCalls(request, kAskedMs + kAheadMs - 3, newest, &store.answer);
+  admin::v1::GetOverviewResponse overview;
+  AddSlowCalls(survey, 50, &overview);
+  EXPECT_EQ(api::MessageText(overview),
+            R"(slow_calls { at_ms: 1800000000000 store_id: 2 duration_us: 600000 key: "k" })");
 }
 
 TEST(CallHistory, CallsThatWaitOnPurposeOrInspectDoNotCount) {
@@ -83,7 +108,6 @@ TEST(CallHistory, CallsThatWaitOnPurposeOrInspectDoNotCount) {
   Survey survey;
   node.Join(&survey);
   EXPECT_EQ(api::MessageText(MapOfCalls(survey).columns(1).calls()), "");
-  EXPECT_EQ(MapOfCalls(survey).slowest_calls_size(), 0);
 }
 
 TEST(HeatMemory, ASilentStoreKeepsItsPastForTheSameQuestionOnly) {

@@ -61,10 +61,14 @@ ProblemFinder::Ports FinderPorts(const Surveyor* surveyor) {
   return {survey_health, Now, [](Duration pause) { std::this_thread::sleep_for(pause); }};
 }
 
-CallResult SurveyOverview(const Surveyor& surveyor) {
+CallResult SurveyOverview(const Surveyor& surveyor, size_t slow_calls_max) {
   InspectRequest request;
   request.set_activity(true);
-  return ToResult(MakeOverview(surveyor.Ask(request)));
+  request.set_slow_calls_max(std::min(slow_calls_max, SlowCalls::kKeptMax));
+  const Survey survey = surveyor.Ask(request);
+  admin::v1::GetOverviewResponse overview = MakeOverview(survey);
+  AddSlowCalls(survey, request.slow_calls_max(), &overview);
+  return ToResult(overview);
 }
 
 // A silent store's last report may end within the last column, and the reader must learn of it now.
@@ -106,10 +110,11 @@ void FindClues(const ClockReading& now, const FrontEnd& front, ClientMonitor::Cl
 
 }  // namespace
 
-Inspector::Inspector(NodeReporter* reporter, ClientMonitor* clients, PeerCaller call_peer,
-                     AskOthers ask_others, MetricsRegistry* registry)
+Inspector::Inspector(NodeReporter* reporter, ClientMonitor* clients, const SlowCalls* slow_calls,
+                     PeerCaller call_peer, AskOthers ask_others, MetricsRegistry* registry)
     : reporter_(reporter),
       clients_(clients),
+      slow_calls_(slow_calls),
       ask_others_(std::move(ask_others)),
       calls_(registry, WallMs()),
       surveyor_(SurveyorPorts(
@@ -117,7 +122,8 @@ Inspector::Inspector(NodeReporter* reporter, ClientMonitor* clients, PeerCaller 
           std::move(call_peer))),
       finder_(FinderPorts(&surveyor_)),
       problems_(&surveys_, Now, [this] { return ToResult(ListProblems()); }),
-      overview_(&surveys_, Now, [this] { return SurveyOverview(surveyor_); }) {
+      overview_(&surveys_, Now,
+                [this] { return SurveyOverview(surveyor_, kSlowCallsListedByDefault); }) {
   finder_.AddMetrics(registry);
   KeepSamplingCalls();
   KeepRememberingHeat();
@@ -172,6 +178,9 @@ inspection::v1::InspectResponse Inspector::Report(const InspectRequest& request)
   if (request.has_heat() && request.cluster_id() == response.cluster_id()) {
     *response.mutable_calls() = calls_.Report(request.heat(), request.now_ms(), WallMs());
   }
+  if (response.has_activity() || response.has_calls()) {
+    ReportSlowCalls(request, WallMs(), slow_calls_->Newest(), &response);
+  }
   return response;
 }
 
@@ -201,6 +210,9 @@ bool Inspector::StartClientCall(const std::string& path, const absl::Cord& reque
                                   ? ParseRequest(std::string(request), &problems)
                                   : ParseRequest(std::string(request), &overview);
   if (!parsed.ok()) return heat_maps_.Add([parsed, done] { done(RefuseInvalid(parsed)); });
+  if (const size_t max = overview.slow_calls_max(); max != 0) {
+    return heat_maps_.Add([this, max, done] { done(SurveyOverview(surveyor_, max)); });
+  }
   return (path == kListProblemsPath ? problems_ : overview_).Get(done);
 }
 

@@ -17,6 +17,7 @@
 #include "absl/strings/cord.h"
 #include "absl/strings/string_view.h"
 #include "server/front/ports/ports.h"
+#include "server/loop/intake/slow_calls.h"
 #include "server/net/peer/peer_caller.h"
 #include "server/net/peer/peer_listener.h"
 #include "server/os/background/slow_work.h"
@@ -37,14 +38,15 @@ class Inspector {
   // Returns the findings of a node that has a store, while this one has none.
   using AskOthers = std::function<std::optional<admin::v1::ListProblemsResponse>()>;
 
-  // The reporter, the monitor and the registry must outlive this object.
-  Inspector(NodeReporter* reporter, ClientMonitor* clients, PeerCaller call_peer,
-            AskOthers ask_others, MetricsRegistry* registry);
+  // All pointers must outlive this object.
+  Inspector(NodeReporter* reporter, ClientMonitor* clients, const SlowCalls* slow_calls,
+            PeerCaller call_peer, AskOthers ask_others, MetricsRegistry* registry);
 
   // Returns whether `path` names one of the four calls of ClusterService.
   static bool Serves(absl::string_view path);
   // Starts one of them. `done` is called on one of the inspector's threads, and must not block.
-  // Returns false, without calling `done`, if too many calls wait.
+  // Returns false, without calling `done`, if too many calls wait. An overview has the keys of
+  // slow calls; see WithholdKeysOfSlowCalls.
   bool StartClientCall(const std::string& path, const absl::Cord& request, const Done& done);
   // Has the metric `rasputin_problem` brought up to date in the background.
   void RefreshProblems() { problems_.Refresh(); }
@@ -68,6 +70,7 @@ class Inspector {
 
   NodeReporter* const reporter_;
   ClientMonitor* const clients_;
+  const SlowCalls* const slow_calls_;
   const AskOthers ask_others_;
   std::atomic<bool> lacks_tls_{false};
   CallHistory calls_;

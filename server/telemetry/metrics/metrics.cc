@@ -34,24 +34,13 @@ void RenderHistogram(const std::string& name, const std::string& labels, const H
 
 }  // namespace
 
-void Histogram::Record(consensus::Duration duration, uint64_t count, int tag) {
+void Histogram::Record(consensus::Duration duration, uint64_t count) {
   const int64_t nanoseconds = std::max<int64_t>(0, duration.count());
   const uint64_t microseconds = (static_cast<uint64_t>(nanoseconds) + 999) / 1000;
   int bucket = 0;
   while (bucket < kBuckets && (uint64_t{1} << bucket) < microseconds) ++bucket;
   counts_[bucket].fetch_add(count, std::memory_order_relaxed);
   sum_ns_.fetch_add(count * static_cast<uint64_t>(nanoseconds), std::memory_order_relaxed);
-  // Few observations are the longest so far, so most cost only this load.
-  const uint64_t marked = microseconds << 8 | static_cast<uint8_t>(tag);
-  uint64_t longest = longest_.load(std::memory_order_relaxed);
-  while (marked > longest &&
-         !longest_.compare_exchange_weak(longest, marked, std::memory_order_relaxed)) {
-  }
-}
-
-Histogram::Longest Histogram::TakeLongest() {
-  const uint64_t marked = longest_.exchange(0, std::memory_order_relaxed);
-  return {marked >> 8, static_cast<int>(marked & 0xff)};
 }
 
 MetricsRegistry::Family* MetricsRegistry::FamilyOf(const std::string& name, const std::string& help,

@@ -36,15 +36,8 @@ class Histogram {
  public:
   static constexpr int kBuckets = 27;
 
-  struct Longest {
-    uint64_t microseconds = 0;  // It is 0 if nothing took any time.
-    int tag = 0;
-  };
-
-  // Adds `count` observations of this duration. `tag` is from 0 to 255, such as a gRPC code.
-  void Record(consensus::Duration duration, uint64_t count = 1, int tag = 0);
-  // Returns the longest observation since the last call.
-  Longest TakeLongest();
+  // Adds `count` observations of this duration.
+  void Record(consensus::Duration duration, uint64_t count = 1);
   // Observations of at most 2^bucket microseconds, smaller buckets not included.
   uint64_t Count(int bucket) const { return counts_[bucket].load(std::memory_order_relaxed); }
   uint64_t SumNanoseconds() const { return sum_ns_.load(std::memory_order_relaxed); }
@@ -52,7 +45,6 @@ class Histogram {
  private:
   std::array<std::atomic<uint64_t>, kBuckets + 1> counts_{};  // The last one: beyond all bounds.
   std::atomic<uint64_t> sum_ns_{0};
-  std::atomic<uint64_t> longest_{0};  // It holds the microseconds above a byte with the tag.
 };
 
 class MetricsRegistry {

@@ -25,7 +25,7 @@ TEXT_LINE = re.compile(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{6}Z (INFO   |WARNING
 PROTOCOL_WORDS = r"\b(term|index|epoch)[= ]\d"
 # A busy machine causes these lines, at any time.
 HELD_UP = re.compile(r"event=(leases-suspended|clock-suspect|disk-stalled|disk-recovered|"
-                     r"shard-hung|shard-recovered)$")
+                     r"shard-hung|shard-recovered|slow-call)$")
 RETURN = re.compile(r"WARNING Store 3 does not answer\..*INFO +Store 3 answers\.", re.DOTALL)
 SECRET = "confidential"
 # This name tries to end a line, to forge the next one in both formats, and to steer a terminal.

@@ -39,6 +39,7 @@ struct KvPipelineCalls::Operation final : CallCompletion {
       : message(of), id(entry.id), request(entry.request), kind(entry.kind) {}
   bool Page(absl::Cord) override { return false; }  // A single call has no pages.
   void Done(CallResult result) override;
+  void OnStep(const CallStep& step) override;
   // These three concern the window and the budget, and need a lane.
   bool HasRoom() const;
   void TakeRoom();
@@ -108,6 +109,10 @@ struct KvPipelineCalls::Message {
 
 void KvPipelineCalls::Operation::Done(CallResult result) {
   message->owner->OnResult(this, std::move(result));
+}
+
+void KvPipelineCalls::Operation::OnStep(const CallStep& step) {
+  message->owner->calls_->ReportStep(message->id, step);
 }
 
 bool KvPipelineCalls::Operation::HasRoom() const {

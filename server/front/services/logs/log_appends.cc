@@ -471,6 +471,8 @@ RangeCall LogAppends::NewCall(absl::Span<const Append> appends) const {
                 std::move(body), alone ? first.id : std::nullopt, deadline);
   call.repeatable = first.id.has_value();
   call.early = first.early;
+  call.callers.reserve(appends.size());
+  for (const Append& append : appends) call.callers.push_back(append.recipient.call);
   return call;
 }
 

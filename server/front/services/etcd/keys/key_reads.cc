@@ -63,7 +63,7 @@ void KeyReads::Read(const ClockReading& now, const KeyCall& call, storage::v1::K
   keyspaces_->NameEtcdUser(call.id, &read);
   if (!is_serializable || !keyspaces_->MayReadStale(now.boot, call.id, keyspace)) {
     return keyspaces_->Read(now, keyspace, std::move(read), deadline, std::move(then),
-                            call.deadline);
+                            call.deadline, call.id);
   }
   read.set_any_replica(true);
   read.set_applied_min(std::max(keyspaces_->Shown(keyspace), read.page().revision()));
@@ -73,11 +73,12 @@ void KeyReads::Read(const ClockReading& now, const KeyCall& call, storage::v1::K
       return then(when, std::move(reply));
     }
     if (!ComesFromBusyLeader(*reply.error)) read.clear_applied_min();
-    keyspaces_->Read(when, call.keyspace, std::move(read), deadline, std::move(then),
-                     call.deadline);
+    keyspaces_->Read(when, call.keyspace, std::move(read), deadline, std::move(then), call.deadline,
+                     call.id);
   };
   const Duration patience = std::min(kLeaderPatience, (deadline - now.boot) / 2);
-  keyspaces_->Read(now, keyspace, std::move(read), now.boot + patience, std::move(on_reply));
+  keyspaces_->Read(now, keyspace, std::move(read), now.boot + patience, std::move(on_reply),
+                   Instant::min(), call.id);
 }
 
 }  // namespace rasputin::server

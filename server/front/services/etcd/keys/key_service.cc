@@ -188,8 +188,8 @@ void KeyService::Execute(const ClockReading& now, const OpenCall& call, const Co
     calls_->Serve(id, CompleteResponse(responder));
   };
   const etcdserverpb::TxnRequest& request = responder->request();
-  combiner_.Add(now, call.keyspace, keyspaces_->CallerOf(call.id, keyspace, request), request,
-                traits, admitted.deadline, call.deadline, std::move(on_decided));
+  combiner_.Add(now, call.id, call.keyspace, keyspaces_->CallerOf(call.id, keyspace, request),
+                request, traits, admitted.deadline, call.deadline, std::move(on_decided));
 }
 
 Task<CallResult> KeyService::RespondToReads(std::shared_ptr<TxnResponder> responder) {
@@ -221,8 +221,8 @@ Task<KeyService::DecisionReply> KeyService::DecideByCommand(const TxnResponder* 
   const KeyCall& call = responder->call();
   const etcdserverpb::TxnRequest& request = responder->request();
   const Promise<DecisionReply> decision(scheduler_);
-  combiner_.Add(now(), call.keyspace, keyspaces_->CallerOf(call.id, keyspace, request), request,
-                traits, deadline, call.deadline, decision);
+  combiner_.Add(now(), call.id, call.keyspace, keyspaces_->CallerOf(call.id, keyspace, request),
+                request, traits, deadline, call.deadline, decision);
   co_return co_await decision.Take();
 }
 

@@ -32,7 +32,7 @@ TxnCombiner::TxnCombiner(PartList* parts, Keyspaces* keyspaces)
 }
 
 // The request is encoded anew, so the keyspace executes exactly what the checks have seen.
-void TxnCombiner::Add(const ClockReading& now, uint64_t keyspace,
+void TxnCombiner::Add(const ClockReading& now, CallId call, uint64_t keyspace,
                       const storage::v1::KeyspaceCaller& caller,
                       const etcdserverpb::TxnRequest& request, const EtcdTxnTraits& traits,
                       Instant deadline, Instant patient_until, Decided decided) {
@@ -60,7 +60,7 @@ void TxnCombiner::Add(const ClockReading& now, uint64_t keyspace,
   joined.decision_bytes += traits.decision_bytes;
   joined.deadline = std::max(joined.deadline, deadline);
   joined.patient_until = std::max(joined.patient_until, patient_until);
-  joined.waiting.push_back({joined.body.size() - begin, std::move(decided)});
+  joined.waiting.push_back({joined.body.size() - begin, std::move(decided), call});
   if (is_alone) return Send(now, keyspace, std::move(own));
   opened_.NotifyAll();
 }
@@ -75,6 +75,9 @@ Task<> TxnCombiner::SendOpen() {
 
 void TxnCombiner::Send(const ClockReading& now, uint64_t keyspace, Joined joined) {
   const absl::Cord body(std::move(joined.body));
+  Callers callers;
+  callers.reserve(joined.waiting.size());
+  for (const Waiting& one : joined.waiting) callers.push_back(one.call);
   auto on_result = [this, keyspace, body, deadline = joined.deadline,
                     patient_until = joined.patient_until, waiting = std::move(joined.waiting)](
                        const ClockReading& when, KeyspaceWriteReply reply) {
@@ -99,7 +102,7 @@ void TxnCombiner::Send(const ClockReading& now, uint64_t keyspace, Joined joined
     }
   };
   keyspaces_->Write(now, keyspace, kv::Operation::kKeyspaceWrite, body, joined.deadline,
-                    std::move(on_result), joined.patient_until);
+                    std::move(on_result), joined.patient_until, std::move(callers));
 }
 
 }  // namespace rasputin::server

@@ -38,14 +38,15 @@ class TxnCombiner : public FrontPart {
 
   // `decided` runs exactly once, and later. It must look at the decision's refusal itself.
   // RangeCall explains `patient_until`. A transaction that only reads is always sent alone.
-  void Add(const ClockReading& now, uint64_t keyspace, const storage::v1::KeyspaceCaller& caller,
-           const etcdserverpb::TxnRequest& request, const EtcdTxnTraits& traits, Instant deadline,
-           Instant patient_until, Decided decided);
+  void Add(const ClockReading& now, CallId call, uint64_t keyspace,
+           const storage::v1::KeyspaceCaller& caller, const etcdserverpb::TxnRequest& request,
+           const EtcdTxnTraits& traits, Instant deadline, Instant patient_until, Decided decided);
 
  private:
   struct Waiting {
     size_t bytes = 0;  // The transaction takes this much of the body.
     Decided decided;
+    CallId call = 0;
   };
   struct Joined {
     std::string body;  // An encoded KeyspaceWrite.

@@ -159,7 +159,7 @@ Task<KeyspaceLeaseReply> KeyspaceLink::ReadLeases(uint64_t keyspace,
 
 void KeyspaceLink::Write(const ClockReading& now, uint64_t keyspace, kv::Operation operation,
                          absl::Cord body, Instant deadline, Then<storage::v1::KeyspaceResult> then,
-                         Instant patient_until) {
+                         Instant patient_until, Callers callers) {
   CHECK(kv::IsWrite(operation) && kv::IsOfKeyspaces(operation));
   const kv::AttemptId numbers = request_numbers_.Begin(1);
   const kv::RequestId id{numbers.client_id, numbers.first_sequence, 0,
@@ -176,12 +176,13 @@ void KeyspaceLink::Write(const ClockReading& now, uint64_t keyspace, kv::Operati
   ++ReportOf(keyspace).pending_commands;
   RangeCall call = ItemWrite(operation, keyspace, "", std::move(body), id, deadline);
   call.patient_until = patient_until;
+  call.callers = std::move(callers);
   dispatcher_->Send(now, std::move(call), std::move(on_answer));
 }
 
 void KeyspaceLink::Read(const ClockReading& now, uint64_t keyspace, storage::v1::KeyspaceRead read,
                         Instant deadline, Then<storage::v1::KeyspaceAnswer> then,
-                        Instant patient_until) {
+                        Instant patient_until, CallId caller) {
   const kv::Operation operation =
       read.has_changes() ? kv::Operation::kKeyspaceChanges : kv::Operation::kKeyspaceRead;
   RangeCall call = NewRead(keyspace, operation, absl::Cord(read.SerializeAsString()), deadline);
@@ -189,7 +190,8 @@ void KeyspaceLink::Read(const ClockReading& now, uint64_t keyspace, storage::v1:
   if (scheduler_->stamp() != UINT64_MAX) call.renames = scheduler_->stamp();
   call.any_replica = read.any_replica();
   call.patient_until = patient_until;
-  auto on_answer = [this, keyspace, deadline, patient_until, sent = now.boot,
+  if (caller != 0) call.callers.push_back(caller);
+  auto on_answer = [this, keyspace, deadline, patient_until, caller, sent = now.boot,
                     read = std::move(read),
                     then = std::move(then)](const ClockReading& when, RangeAnswer answer) mutable {
     auto reply = ReplyOf<storage::v1::KeyspaceAnswer>(keyspace, /*mutates=*/false, &answer);
@@ -203,7 +205,7 @@ void KeyspaceLink::Read(const ClockReading& now, uint64_t keyspace, storage::v1:
     if (!read.any_replica() || !is_behind) return then(when, WithRefusal(std::move(reply)));
     read.set_any_replica(false);
     read.clear_applied_min();
-    Read(when, keyspace, std::move(read), deadline, std::move(then), patient_until);
+    Read(when, keyspace, std::move(read), deadline, std::move(then), patient_until, caller);
   };
   dispatcher_->Send(now, std::move(call), std::move(on_answer));
 }

@@ -95,10 +95,10 @@ class KeyspaceLink : public FrontPart {
   // These forms are for the frequent calls of a single step. `then` runs exactly once, and later.
   void Write(const ClockReading& now, uint64_t keyspace, kv::Operation operation, absl::Cord body,
              Instant deadline, Then<storage::v1::KeyspaceResult> then,
-             Instant patient_until = Instant::min());
+             Instant patient_until = Instant::min(), Callers callers = {});
   void Read(const ClockReading& now, uint64_t keyspace, storage::v1::KeyspaceRead read,
             Instant deadline, Then<storage::v1::KeyspaceAnswer> then,
-            Instant patient_until = Instant::min());
+            Instant patient_until = Instant::min(), CallId caller = 0);
   // Returns a call to the keyspace's range, for a caller that chooses the replica itself.
   static RangeCall NewRead(uint64_t keyspace, kv::Operation operation, absl::Cord body,
                            Instant deadline);
