@@ -57,28 +57,24 @@ class SlowCallsTest(unittest.TestCase):
         inspector = self.user("inspector", inspects)
         reader = self.user("reader", inspects, dict(action="ACTION_READ", collection="far"))
         both = [dict(collection=name, set=dict(key=KEY)) for name in ("default", "far")]
-        until(lambda: self.root.call("TxnService/Commit", operations=both).code == "OK", "a commit")
-        self.stage.set_faults(2, syncs_hang=True)
 
         # The commit locks its key in `default`, and then waits for the vote of `far`.
         def are_all_listed() -> Any:
+            for name in ("default", "far"):  # These wait until earlier locks have gone.
+                self.root.call("KvService/Set", collection=name, key=KEY)
+            self.stage.set_faults(2, syncs_hang=True)
             commit = self.root.begin("TxnService/Commit", operations=both)
-            stalled = self.root.begin("KvService/Set", collection="far", key=KEY + b"2")
-            self.root.call("KvService/Get", key=b"other")
+            self.root.call("KvService/Set", 1, HEADERS, collection="far", key=KEY + b"2")
             self.root.call("KvService/Set", 1, HEADERS, key=KEY)
             self.stage.set_faults(2)
-            for future in (commit, stalled):
-                future.exception()
-            self.stage.set_faults(2, syncs_hang=True)
-            self.root.call("KvService/Set", 1, HEADERS, collection="far", key=KEY)
+            commit.exception()
             found = (self.stuck("KvService/Set", "default", LOCKS),
                      self.stuck("KvService/Set", "far", REPLICATION))
             return all(found) and found
         locked, stalled = until(are_all_listed, lambda: self.root.ok("ClusterService/GetOverview"))
-        self.stage.set_faults(2)
-        for call in (locked, stalled):
+        for call, key in ((locked, KEY), (stalled, KEY + b"2")):
             self.assertEqual((call.store_id, call.user, call.tag, call.traceparent, call.key),
-                             (1, "root", "billing", TRACEPARENT, KEY))
+                             (1, "root", "billing", TRACEPARENT, key))
             self.assertEqual(sum(one.duration_us for one in call.phases), call.duration_us)
         self.assertEqual(stalled.leader_store_id, 3)
         listed = self.root.ok("ClusterService/GetOverview", slow_calls_max=256).slow_calls
