@@ -111,6 +111,17 @@ int64_t LeaseLeftMs(const DescribeRangeResponse& report) {
   return report.lease_left().seconds() * 1000 + report.lease_left().nanos() / 1000000;
 }
 
+// The only voter of a range has a lease without an end, which the report gives as many years.
+bool HasEndlessLease(const DescribeRangeResponse& report) {
+  return report.lease_left().seconds() > 365 * 86400;
+}
+
+std::string ServingText(const DescribeRangeResponse& report) {
+  if (!report.serving()) return "no";
+  if (HasEndlessLease(report)) return "yes, as the only voter";
+  return absl::StrCat("yes, lease for ", LeaseLeftMs(report), " ms");
+}
+
 Columns TopStoreColumns(const admin::v1::StoreStatus& one) {
   const type::v1::StoreLoad& load = one.load();
   Columns columns = StoreColumns(one.store()).Keep({"STORE"});
@@ -189,8 +200,7 @@ Columns ReportColumns(const DescribeRangeResponse& report, bool hex, uint64_t no
       .Add("answered by store", "store_id", report.store_id())
       .Add("leader's store", "leader_store_id", report.leader_store_id(),
            OrDash(report.leader_store_id()))
-      .Add("serving", "serving", report.serving(),
-           report.serving() ? absl::StrCat("yes, lease for ", LeaseLeftMs(report), " ms") : "no")
+      .Add("serving", "serving", report.serving(), ServingText(report))
       .Add("term", "term", report.term())
       .Cell("log", absl::StrCat("applied ", report.applied_index(), ", committed ",
                                 report.committed_index(), ", last ", report.last_index()))
@@ -240,7 +250,10 @@ std::string ExplainText(const std::string& shown_key, const std::string& collect
       KeyText(range.start_key(), range.collection_id(), hex, "the collection's first"), " up to ",
       KeyText(range.end_key(), range.collection_id(), hex, "the collection's last"), ".\n");
   absl::StrAppend(&text, "Its replicas are on the stores ", StoresOf(range), ". ");
-  if (report.serving()) {
+  if (report.serving() && HasEndlessLease(report)) {
+    absl::StrAppend(&text, "Store ", report.store_id(), " leads as the only voter, in term ",
+                    report.term(), ".\n");
+  } else if (report.serving()) {
     absl::StrAppend(&text, "Store ", report.store_id(), " leads, with a lease for ",
                     LeaseLeftMs(report), " ms more, in term ", report.term(), ".\n");
   } else if (report.leader_store_id() != 0) {

@@ -78,6 +78,13 @@ TEST(LoadText, ExplainsAKeyInWords) {
   EXPECT_THAT(text, HasSubstr("  1 s ago: split, failed: no answer\n"));
 }
 
+TEST(LoadText, GivesNoTimeForALeaseWithoutAnEnd) {
+  admin::v1::DescribeRangeResponse report = Report();
+  report.mutable_lease_left()->set_seconds(4'611'684'755);
+  EXPECT_THAT(ExplainText("k", "orders", report, false, 0),
+              HasSubstr("Store 2 leads as the only voter, in term 9.\n"));
+}
+
 TEST(LoadText, ExplainsLocksAndHistory) {
   admin::v1::DescribeRangeResponse report = Report();
   report.set_locks(3);
