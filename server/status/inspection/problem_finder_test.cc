@@ -214,6 +214,7 @@ TEST_F(ProblemFinderTest, TellsASubscriberNearTheEndOfItsHistoryFromOneBeyondIt)
   EXPECT_THAT(Ids(), ElementsAre("subscriber-behind"));
   EXPECT_EQ(Text(), "1 named subscriber has used 80% of the time for which history is kept.");
   for (const uint64_t id : {1, 2}) Store(id)->mutable_late_subscribers(0)->set_lag_ms(10'000);
+  EXPECT_THAT(Ids(), ElementsAre("subscriber-behind"));
   EXPECT_EQ(Text(), "1 named subscriber has fallen out of the history that is kept.");
 }
 

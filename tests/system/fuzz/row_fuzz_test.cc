@@ -47,7 +47,8 @@ TEST(FuzzRows, OfDataAndOfRanges) {
     const absl::Status status = kv::DecodeRow(row, &view);
     if (status.ok()) {
       *accepted = true;
-      const size_t flagged_bytes = ((row[1] & 1) != 0 ? 8 : 0) + ((row[1] & 2) != 0 ? 8 : 0);
+      size_t flagged_bytes = 0;
+      for (const int flag : {0x01, 0x02, 0x10}) flagged_bytes += (row[1] & flag) != 0 ? 8 : 0;
       ASSERT_EQ(view.payload.size() + kv::kRowHeaderBytes + flagged_bytes, row.size());
     } else {
       ASSERT_EQ(status.code(), absl::StatusCode::kDataLoss) << status;
