@@ -45,10 +45,7 @@ bool IsForDroppedCollection(const range::Request& request, const RangeDescriptor
 }
 
 Response Refusal(std::string message) {
-  Response response;
-  response.outcome = Outcome::kFailedPrecondition;
-  response.message = std::move(message);
-  return response;
+  return range::Refuse(Outcome::kFailedPrecondition, std::move(message));
 }
 
 }  // namespace
