@@ -761,5 +761,18 @@ TEST(FrontEnd, GivesTheAddressOfTheLeaderAsAHint) {
   EXPECT_NE(call.Detail().hint().client_address(), "");
 }
 
+TEST(FrontEnd, LetsAScanWithoutADeadlineOutlastAnElectionButNotALostMajority) {
+  FakeCluster cluster;
+  cluster.SetLeader(kDefaultRange, 0);
+  FakeCall scan;
+  cluster.Start(1, Rpc::kKvScan, "", &scan, Duration::max());
+  for (int i = 0; i < 50; ++i) cluster.Advance(milliseconds(100));
+  EXPECT_FALSE(scan.result.has_value());
+  cluster.disconnected = {{1, 2}, {1, 3}};
+  for (int i = 0; i < 100; ++i) cluster.Advance(milliseconds(100));
+  ASSERT_TRUE(scan.result.has_value());
+  EXPECT_NE(scan.result->message.find("stores 2 and 3 are missing"), std::string::npos);
+}
+
 }  // namespace
 }  // namespace rasputin::server

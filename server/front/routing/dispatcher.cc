@@ -484,6 +484,8 @@ void Dispatcher::OnFailure(const ClockReading& now, PendingCall* pending, Failur
   if (pending->call.kind != ForwardKind::kRange || !decision.retry ||
       IsCutOff(now, pending->call, self_, *router_, *store_) ||
       (lacks_leader && HasSoughtEnough(now, pending->call)) ||
+      (lacks_leader && now.boot >= pending->call.awaits_majority_until &&
+       MajorityCheck(self_, router_, store_, &reach_).IsLost(now, pending->call.range)) ||
       (failure == Failure::kOverloaded && !calls_.Park(pending))) {
     return calls_.Finish(pending, std::move(response));
   }

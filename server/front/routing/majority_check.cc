@@ -67,8 +67,7 @@ void MajorityCheck::Explain(const ClockReading& now, RangeAnswer* answer) const 
     return;
   }
   if (answer->fenced || response.reason == api::Reason::kHalted) return;
-  const range::RangeDescriptor* range = router_->Find(answer->range.value());
-  if (range == nullptr) range = router_->Find(api::kMetaRangeId);
+  const range::RangeDescriptor* const range = RangeFor(answer->range);
   if (range == nullptr) return;
   const std::vector<StoreId> missing = ListMissing(now, *range);
   if (!LacksAMajority(*range, missing)) return;
@@ -81,6 +80,16 @@ void MajorityCheck::Explain(const ClockReading& now, RangeAnswer* answer) const 
                                   NameMissingStores(missing, *router_), ": ",
                                   api::PhraseOf(api::Reason::kNoMajority));
   if (is_unknown) response.message += "; the request may or may not have been executed";
+}
+
+bool MajorityCheck::IsLost(const ClockReading& now, RangeId range) const {
+  const range::RangeDescriptor* const known = RangeFor(range);
+  return known != nullptr && LacksAMajority(*known, ListMissing(now, *known));
+}
+
+const range::RangeDescriptor* MajorityCheck::RangeFor(RangeId range) const {
+  const range::RangeDescriptor* const known = router_->Find(range.value());
+  return known != nullptr ? known : router_->Find(api::kMetaRangeId);
 }
 
 // The members of a range hear each other all the time, whereas another store knows only what its

@@ -26,8 +26,12 @@ class MajorityCheck {
   // gives it the reason kNoMajority and a message that names the missing stores. An answer whose
   // range is not known has waited for the directory.
   void Explain(const ClockReading& now, RangeAnswer* answer) const;
+  // Returns whether Explain would blame a lost majority for a failure at this range.
+  bool IsLost(const ClockReading& now, RangeId range) const;
 
  private:
+  // Returns the directory's range in the place of one that is not known, or null.
+  const range::RangeDescriptor* RangeFor(RangeId range) const;
   // Returns the voters that do not answer, in ascending order.
   std::vector<StoreId> ListMissing(const ClockReading& now,
                                    const range::RangeDescriptor& range) const;

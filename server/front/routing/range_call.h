@@ -5,6 +5,7 @@
 #ifndef RASPUTIN_SERVER_FRONT_ROUTING_RANGE_CALL_H_
 #define RASPUTIN_SERVER_FRONT_ROUTING_RANGE_CALL_H_
 
+#include <chrono>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -20,6 +21,10 @@
 namespace rasputin::server {
 
 using Callers = absl::InlinedVector<CallId, 1>;
+
+// Libraries scan and read logs without a deadline, and leave a node that is silent for 3 s. So such
+// a stream waits only this long for a range that has lost its majority.
+inline constexpr Duration kStreamMajorityWait = std::chrono::seconds(1);
 
 // A request with instructions for its delivery. For kind kRange the dispatcher routes by
 // `first_key`, and sets `range` and `generation` for each attempt. For a store request (any other
@@ -57,6 +62,8 @@ struct RangeCall : range::RangeRequest {
   Instant patient_until = Instant::min();
   // From this time on, the call ends when it finds no leader, unless it may have changed something.
   Instant seeks_leader_until = Instant::max();
+  // From this time on, a read ends when it finds its range without a majority.
+  Instant awaits_majority_until = Instant::max();
   // These calls learn where the request has waited. The default is the call of the task that sends
   // it. For combined sets, they are in the order of the body.
   Callers callers;

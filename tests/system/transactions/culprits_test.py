@@ -4,6 +4,7 @@
 import concurrent.futures
 import json
 import tempfile
+import time
 import unittest
 
 from tests.harness import network, nodes
@@ -71,6 +72,11 @@ class CulpritsTest(unittest.TestCase):
         get = ("kv", "get", "k", "--timeout=1s")
         until(lambda: sentence.encode() in self.cluster.cli(*get).stderr,
               "the command line to name the missing stores")
+        # Libraries make these calls without a deadline, and give up long before a minute.
+        began = time.monotonic()
+        for rpc, fields in (("KvService/Scan", {}), ("LogService/Read", STREAM)):
+            self.assertIn(sentence, self.caller.call(rpc, seconds=None, **fields).message)
+        self.assertLess(time.monotonic() - began, 50)
 
 
 if __name__ == "__main__":

@@ -313,6 +313,8 @@ RangeCall KvScan::CallForPage(std::string full_key) const {
   call.wants_descriptor = true;
   call.deadline = deadline_ == Instant::max() ? scheduler_->now().boot + options_->call_duration_max
                                               : deadline_;
+  if (deadline_ == Instant::max())
+    call.awaits_majority_until = scheduler_->now().boot + kStreamMajorityWait;
   call.any_replica = request_.at() != 0 || request_.staleness_max_ms() != 0;
   call.staleness_max_ms = request_.staleness_max_ms();
   return call;

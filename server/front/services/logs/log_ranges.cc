@@ -133,6 +133,7 @@ Task<LogAnswer> LogRanges::Read(uint64_t collection, LogRead read, Instant deadl
     RangeCall call = ItemRead(kv::Operation::kLogRead, collection, FirstKeyOf(read),
                               absl::Cord(read.SerializeAsString()), deadline);
     call.any_replica = read.any_state() || read.at() != 0 || read.staleness_max_ms() != 0;
+    if (deadline == Instant::max()) call.awaits_majority_until = now().boot + kStreamMajorityWait;
     LogAnswer answer = co_await Send(std::move(call));
     if (read.kind() != LogRead::KIND_FIND || !answer.ok() || answer.result.has_found())
       co_return std::move(answer);
