@@ -12,7 +12,7 @@ from tests.harness import network, servers
 from tests.harness.programs import RASPUTIN
 from tests.harness.waiting import until
 
-HOT = "bench-0000000000"
+HOT = "bench-0000000500"
 # Each collection gets one kind of load. Gets are answered outside of the event loop.
 LOADS = {
     "gets": ("--operations=get", "--distribution=hot"),
@@ -21,6 +21,9 @@ LOADS = {
     "commits": ("--operations=txn", "--distribution=hot"),
     "even": ("--operations=get", "--distribution=uniform"),
 }
+# These are the collection, the key and its share of writes. Each commit writes three keys.
+NAMED = [("gets", HOT, 0), ("sets", HOT, 1), ("piped", HOT, 1), ("commits", HOT, 1),
+         ("commits", "bench-0000000167", 1), ("commits", "bench-0000000833", 1)]
 
 
 class HotKeysTest(unittest.TestCase):
@@ -58,11 +61,11 @@ class HotKeysTest(unittest.TestCase):
         self.addCleanup(load.kill)
 
     def hottest(self, *flags: str) -> list[dict[str, Any]]:
-        """Returns the hottest key of each range, as soon as all uneven loads have one."""
+        """Returns the hot keys of all ranges, as soon as each uneven load has its own."""
         def ask() -> list[dict[str, Any]]:
             ranges = json.loads(self.do("top", "--output=json", *flags))["ranges"]
-            keys = [one["hot_keys"][0] for one in ranges if one["hot_keys"]]
-            return keys if len(keys) >= len(LOADS) - 1 else []
+            keys = [hot for one in ranges for hot in one["hot_keys"]]
+            return keys if len(keys) >= len(NAMED) else []
         return until(ask)
 
     def test_a_hot_key_is_named_only_to_those_who_may_read_it(self) -> None:
@@ -72,8 +75,7 @@ class HotKeysTest(unittest.TestCase):
             self.start_load(collection)
 
         self.assertCountEqual(
-            [(hot["collection"], hot["key"], hot["write_share"]) for hot in self.hottest()],
-            [("gets", HOT, 0), ("sets", HOT, 1), ("piped", HOT, 1), ("commits", HOT, 1)])
+            [(hot["collection"], hot["key"], hot["write_share"]) for hot in self.hottest()], NAMED)
         explain = ("explain", "another", "--collection=gets")
         until(lambda: f"'{HOT}'" in self.do("top"))
         until(lambda: "If it is too slow, cache it" in self.do(*explain))
@@ -86,7 +88,8 @@ class HotKeysTest(unittest.TestCase):
                  for words in (explain, ("top",)) for output in ("table", "json")]
         for text in (*shown, self.server.nodes.said(0),
                      self.server.nodes.read_page(0, "metrics/all")):
-            self.assertNotIn(HOT, text)
+            self.assertRegex(text, "range|rasputin_")
+            self.assertNotIn("bench-0", text)
 
 
 if __name__ == "__main__":
