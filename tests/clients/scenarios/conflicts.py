@@ -93,8 +93,9 @@ def each_kind_of_call_takes_the_key_from_a_refusal(s):
     writes = [put(s.key), put(s.key + b"2")]
     answers = [s.driver.ask(**get(s.key)), s.driver.ask(**put(s.key)),
                s.driver.ask("commit", operations=writes), *s.call("batch", operations=writes),
-               *s.call("pipeline", operations=writes),
-               s.driver.ask("pipeline", operations=writes, unread=True)]
+               *s.call("pipeline", operations=writes)]
+    if s.language != "cpp":  # Each operation there has a callback, so no error is unread.
+        answers.append(s.driver.ask("pipeline", operations=writes, unread=True))
     for one in (*map(error_of, answers), last_conflict(s, writes)):
         check_names(s, one, key, end=b"", collection="other")
 
