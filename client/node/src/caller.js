@@ -28,6 +28,8 @@ const { TurnLines } = require('./turn-lines');
 // A range knows a request id for ten minutes, so it recognises each repeat in this time [L-19].
 const DELIVERY_MS = 300_000;
 const TIMEOUT_MS = 10_000;
+// After longer advice a call keeps its place, or a whole burst would queue for its user's limit.
+const SHORT_ADVICE_MS = 1000;
 const ROUTED = new Set([kv.Get, kv.Set, kv.Cas, kv.Delete]);
 
 /**
@@ -280,7 +282,7 @@ class Caller {
           if (wait === undefined) throw repeats.error();
           // A burst that waits for its connection must not arrive there all at once.
           if (failure.unsent) this.#gate.outage = failure;
-          else this.#gate.leave(repeats);
+          else if (failure.retryAfterMs <= SHORT_ADVICE_MS) this.#gate.leave(repeats);
           await scope.sleep(wait);
         }
       }

@@ -34,6 +34,8 @@ Finish = Callable[[float], Awaitable[None]]
 _CALL_SECONDS = 10.0
 # A range knows a request id for ten minutes, so it recognises each repeat in this time [L-19].
 _DELIVERY_SECONDS = 300.0
+# After longer advice a call keeps its place, or a whole burst would queue for its user's limit.
+_SHORT_ADVICE_SECONDS = 1.0
 _ROUTED = {one.path for one in (protocol.GET, protocol.SET, protocol.CAS, protocol.DELETE)}
 
 
@@ -265,7 +267,7 @@ class Caller:
             # A burst that waits for its connection must not arrive there all at once.
             if isinstance(attempts.last, _failure.NoConnection):
                 self.nodes.first_attempts.outage = attempts.last
-            else:
+            elif attempts.last is None or attempts.last.retry_after <= _SHORT_ADVICE_SECONDS:
                 self._leave_gates(attempts)
             await scope.pause(wait)
         raise Closed().error(unknown=attempts.unknown)

@@ -35,6 +35,8 @@ Finish = Callable[[float], None]
 _CALL_SECONDS = 10.0
 # A range knows a request id for ten minutes, so it recognises each repeat in this time [L-19].
 _DELIVERY_SECONDS = 300.0
+# After longer advice a call keeps its place, or a whole burst would queue for its user's limit.
+_SHORT_ADVICE_SECONDS = 1.0
 _ROUTED = {one.path for one in (protocol.GET, protocol.SET, protocol.CAS, protocol.DELETE)}
 
 
@@ -264,7 +266,7 @@ class Caller:
             # A burst that waits for its connection must not arrive there all at once.
             if isinstance(attempts.last, _failure.NoConnection):
                 self.nodes.first_attempts.outage = attempts.last
-            else:
+            elif attempts.last is None or attempts.last.retry_after <= _SHORT_ADVICE_SECONDS:
                 self._leave_gates(attempts)
             scope.pause(wait)
         raise Closed().error(unknown=attempts.unknown)
