@@ -11,6 +11,7 @@
 #include "rasputin/txn/v1/txn.pb.h"
 #include "server/front/ports/call_timeline.h"
 #include "server/front/routing/forward_frame.h"
+#include "server/front/tasks/waits.h"
 #include "server/front/testing/fake_cluster.h"
 
 namespace rasputin::server {
@@ -18,6 +19,15 @@ namespace {
 
 using range::Phase;
 using std::chrono::milliseconds;
+
+Task<uint64_t> CallAfterPause(Scheduler* scheduler) {
+  co_await scheduler->Sleep(Duration());
+  co_return scheduler->call();
+}
+
+Task<uint64_t> CallInShield(TaskGroup* owner) {
+  co_return co_await Shield(owner, CallAfterPause(owner->scheduler()));
+}
 
 // Store 2 leads the keys below "m", and store 3 the others. Store 1 takes the calls. A fake store
 // names no phase, so a request that it holds stays in admission.
@@ -129,6 +139,19 @@ TEST_F(CallSteps, AMessageOfAPipelineHasTheKeyOfItsSlowOperation) {
   cluster_.Release(3);
   cluster_.RunUntilDone(call);
   EXPECT_EQ(Summary(call).place.key, "z");
+}
+
+TEST(CallOfTask, PassesThroughAShieldAndNotToOtherTasksOfItsOwner) {
+  Scheduler scheduler;
+  TaskGroup owner(&scheduler);
+  TaskGroup of_call(&scheduler, /*is_of_call=*/true, /*call=*/7);
+  std::optional<uint64_t> shielded;
+  std::optional<uint64_t> own;
+  of_call.Spawn(StoreResult(CallInShield(&owner), &shielded));
+  owner.Spawn(StoreResult(CallAfterPause(&scheduler), &own));
+  scheduler.Run(ClockReading());
+  EXPECT_EQ(shielded, 7u);
+  EXPECT_EQ(own, 0u);
 }
 
 TEST_F(CallSteps, AFastCallHasNoStep) {

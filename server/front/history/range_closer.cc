@@ -61,7 +61,7 @@ AnswerOr<storage::v1::CloseResult> ReadCloseResult(RangeAnswer answer) {
 
 // What one call of Close shares with the lanes.
 struct RangeCloser::Job {
-  explicit Job(Scheduler* scheduler) : answered(scheduler) {}
+  explicit Job(Scheduler* scheduler) : caller(scheduler->call()), answered(scheduler) {}
 
   // Queues the keys of the intervals, in order and without overlaps.
   void AddSpans(const std::vector<CollectionInterval>& intervals);
@@ -71,6 +71,7 @@ struct RangeCloser::Job {
     if (answer.ok()) answer = failure;
   }
 
+  const CallId caller;
   Request request;
   Instant deadline;
   std::list<Span> waiting;
@@ -214,10 +215,12 @@ RangeCall RangeCloser::SharedCall(const std::vector<Waiter>& waiters) const {
   storage::v1::CloseCommand command;
   command.set_indexes(Indexes());
   Instant deadline = Instant::min();
+  Callers callers;
   for (const Waiter& waiter : waiters) {
     const std::shared_ptr<Job> job = waiter.job.lock();
     command.set_at(std::max(command.at(), job->request.at));
     deadline = std::max(deadline, job->deadline);
+    callers.push_back(job->caller);
   }
   const Request request = waiters[0].job.lock()->request;
   const std::string& key = waiters[0].span.start;
@@ -226,7 +229,9 @@ RangeCall RangeCloser::SharedCall(const std::vector<Waiter>& waiters) const {
   command.set_seal(request.seal);
   if (request.retention_ms) command.mutable_retention()->set_duration_ms(*request.retention_ms);
   if (request.hold) *command.mutable_hold() = request.hold(api::CollectionOf(key));
-  return CloseCall(command, key, deadline);
+  RangeCall call = CloseCall(command, key, deadline);
+  call.callers = std::move(callers);
+  return call;
 }
 
 }  // namespace rasputin::server

@@ -30,6 +30,7 @@ void Scheduler::Pause::await_suspend(std::coroutine_handle<> task) {
   CHECK(scheduler_->running_ != nullptr) << "the task belongs to another scheduler";
   task_ = task;
   group_ = scheduler_->running_;
+  call_ = scheduler_->call_;
   Set(until_);
 }
 
@@ -62,15 +63,15 @@ const ClockReading& Scheduler::now() const {
 
 uint64_t Scheduler::stamp() const { return running_ == nullptr ? UINT64_MAX : running_->stamp_; }
 
-uint64_t Scheduler::call() const { return running_ == nullptr ? 0 : running_->call_; }
-
 void Scheduler::SetStamp(uint64_t stamp) {
   if (running_ != nullptr && running_->is_of_call_) running_->stamp_ = stamp;
 }
 
-void Scheduler::Resume(std::coroutine_handle<> task, const TaskGroup* group) {
+void Scheduler::Resume(std::coroutine_handle<> task, const TaskGroup* group, uint64_t call) {
   running_ = group;
+  call_ = call;
   task.resume();
+  call_ = 0;
   running_ = nullptr;
 }
 

@@ -65,11 +65,12 @@ class Scheduler {
     void await_resume() const {}
 
    private:
-    void Fire() override { scheduler_->Resume(task_, group_); }
+    void Fire() override { scheduler_->Resume(task_, group_, call_); }
 
     const Instant until_;
     std::coroutine_handle<> task_;
     const TaskGroup* group_ = nullptr;
+    uint64_t call_ = 0;
   };
 
   Scheduler() = default;
@@ -92,13 +93,14 @@ class Scheduler {
   // other tasks have UINT64_MAX, and cannot set it. It becomes RangeCall::renames.
   uint64_t stamp() const;
   void SetStamp(uint64_t stamp);
-  // Returns the id of the call that the running task serves, or 0. Groups pass it on likewise.
-  uint64_t call() const;
+  // Returns the id of the call that the running task serves, or 0. The groups that the task
+  // creates pass it on, and so does Shield.
+  uint64_t call() const { return call_; }
 
  private:
   friend class TaskGroup;
 
-  void Resume(std::coroutine_handle<> task, const TaskGroup* group);
+  void Resume(std::coroutine_handle<> task, const TaskGroup* group, uint64_t call);
 
   ClockReading now_;
   Ring<Timer> ready_;
@@ -106,6 +108,7 @@ class Scheduler {
   int64_t sequence_ = 0;
   size_t tasks_ = 0;
   const TaskGroup* running_ = nullptr;  // The running task belongs to this group.
+  uint64_t call_ = 0;
 };
 
 }  // namespace rasputin::server

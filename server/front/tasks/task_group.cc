@@ -22,10 +22,11 @@ TaskGroup::~TaskGroup() {
   CHECK(members_.empty()) << "a destructor has spawned a task in a group that ends";
 }
 
-void TaskGroup::Spawn(Task<> task) {
+void TaskGroup::SpawnFor(uint64_t call, Task<> task) {
   if (is_of_call_ && stamp_ == UINT64_MAX) stamp_ = scheduler_->stamp();
   const auto member = members_.emplace(members_.end(), this);
   member->task.emplace(Supervise(std::move(task), member));
+  member->call = call;
   member->SetReady();
   ++scheduler_->tasks_;
 }

@@ -26,7 +26,9 @@ class TaskGroup : private Scheduler::Timer {
   ~TaskGroup() override;
 
   // The task begins behind those that are ready already.
-  void Spawn(Task<> task);
+  void Spawn(Task<> task) { SpawnFor(call_, std::move(task)); }
+  // Does the same with a task that serves this call; see Scheduler::call.
+  void SpawnFor(uint64_t call, Task<> task);
   template <typename T>
   void Spawn(Task<T> task) {
     Spawn(DropResult(std::move(task)));
@@ -45,10 +47,11 @@ class TaskGroup : private Scheduler::Timer {
 
   struct Member : Scheduler::Timer {
     explicit Member(TaskGroup* owner) : Timer(owner->scheduler_), group(owner) {}
-    void Fire() override { scheduler_->Resume(task->handle_, group); }
+    void Fire() override { scheduler_->Resume(task->handle_, group, call); }
 
     TaskGroup* const group;
     std::optional<Task<>> task;
+    uint64_t call = 0;
     bool ended = false;
   };
   using Members = std::list<Member>;

@@ -78,7 +78,7 @@ Task<> KeepPromise(Task<T> task, Promise<T> promise) {
 template <typename T>
 Task<T> Shield(TaskGroup* owner, Task<T> task) {
   const Promise<T> promise(owner->scheduler());
-  owner->Spawn(KeepPromise(std::move(task), promise));
+  owner->SpawnFor(owner->scheduler()->call(), KeepPromise(std::move(task), promise));
   return promise.Get();
 }
 

@@ -393,7 +393,8 @@ class Ingestion::Job {
 };
 
 void Ingestion::Start(OpenCall call, std::unique_ptr<CellSource> source) {
-  tasks_.Spawn(Ingest(std::move(call), std::move(source)));
+  const CallId id = call.id;
+  tasks_.SpawnFor(id, Ingest(std::move(call), std::move(source)));
 }
 
 Task<> Ingestion::Ingest(OpenCall call, std::unique_ptr<CellSource> source) {
