@@ -17,6 +17,8 @@ const CHARTS = [
   ['Latency of the slowest 1% (p99)', latencyOf('p99_us'), latency],
 ];
 
+// A shorter phase explains nothing about a slow call.
+const PHASE_US_MIN = 1000;
 const PHASES = {
   CALL_PHASE_LIMIT: 'its user’s limit',
   CALL_PHASE_ROUTING: 'routing',
@@ -81,8 +83,8 @@ function slowRow(cluster, one) {
     identity(one),
     [html('code', one.method), html('small', `${moment(one.at_ms)} at store ${one.store_id}`)],
     latency(Number(one.duration_us)),
-    phases.map((part, at) => html(at === 0 ? 'p' : 'small',
-                                  `${phase(part.phase)} ${latency(Number(part.duration_us))}`)),
+    phases.filter((part) => part.duration_us >= PHASE_US_MIN).map((part, at) => html(
+        at === 0 ? 'p' : 'small', `${phase(part.phase)} ${latency(Number(part.duration_us))}`)),
     [pill(one.code === 'OK' ? 'good' : 'bad', one.code),
      one.stuck_in in PHASES && html('small', `stuck in ${phase(one.stuck_in)}`)],
     [(one.key !== undefined || one.key_withheld) &&

@@ -3,6 +3,7 @@
 // A feed has at most one request under way, and begins none while the tab is hidden.
 
 import {secret} from './place.js';
+import {sentence} from './text.js';
 
 const PATIENCE_MS = 15000;
 // An answer is stale when the next one is so much overdue.
@@ -110,7 +111,7 @@ export async function read(path, signal) {
       const shortened = response.headers.has('Rasputin-Shortened');
       return {data: body, keysHidden, shortened, receivedMs: Date.now()};
     }
-    if (body.error) return {error: body.error, status: response.status};
+    if (body.error) return {error: sentence(body.error), status: response.status};
   } catch {
     if (!response) return {error: 'The node does not answer.', silent: true};
   }

@@ -75,6 +75,7 @@ export const number = (value) => GROUPED.format(Number(value));
 export const sum = (values) => values.reduce((total, value) => total + Number(value), 0);
 export const percent = (share) => `${Math.round(100 * share)}%`;
 export const capital = (text) => text.charAt(0).toUpperCase() + text.slice(1);
+export const sentence = (text) => `${capital(text)}${text.endsWith('.') ? '' : '.'}`;
 
 export function count(value, one, many = `${one}s`) {
   return `${number(value)} ${number(value) === '1' ? one : many}`;
