@@ -343,6 +343,7 @@ TEST_F(ProgramTest, ShowsTheBusiestRangesOnceWhereNobodyCanWatch) {
   EXPECT_EQ(top.code, 0) << top.err;
   EXPECT_THAT(top.out, HasSubstr("1 store,"));
   EXPECT_THAT(top.out, HasSubstr("none lately"));
+  EXPECT_THAT(top.out, HasSubstr("importer  31.0"));
   EXPECT_THAT(top.out, HasSubstr("3.0 MiB")) << "what the store takes of its disk";
   EXPECT_EQ(RasputinJson({"top", "--rows", "5"})["ranges"][0]["range_id"], 7);
   EXPECT_EQ(Rasputin({"top", "--rows", "0"}).code, 2);

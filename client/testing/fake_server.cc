@@ -527,6 +527,15 @@ class FakeClusterService : public ClusterService::Service {
     });
   }
 
+  grpc::Status GetOverview(grpc::ServerContext* context, const admin::v1::GetOverviewRequest*,
+                           admin::v1::GetOverviewResponse* response) override {
+    return state_->Call(context, "GetOverview", [&] {
+      admin::v1::ClientGroup* client = response->add_stores()->add_clients();
+      client->set_tag("importer");
+      client->set_operations_per_second(31);
+    });
+  }
+
   grpc::Status ListLoads(grpc::ServerContext* context, const admin::v1::ListLoadsRequest*,
                          admin::v1::ListLoadsResponse* response) override {
     return state_->Call(context, "ListLoads", [&] {
