@@ -50,6 +50,10 @@ std::string OutcomeName(type::v1::DecisionOutcome outcome) {
   }
 }
 
+bool TellsSize(const admin::v1::DescribeRangeResponse& report) {
+  return report.has_load() || report.approximate_bytes() != 0;
+}
+
 std::string ThresholdsText(const type::v1::SplitThresholds& thresholds) {
   std::string text = "above " + api::SizeText(thresholds.size_bytes());
   if (const uint64_t requests = thresholds.requests_per_second(); requests != 0) {
@@ -168,7 +172,8 @@ std::string TimeText(uint64_t seconds) {
 
 Columns LoadColumns(const RangeLoad& load) {
   return Columns()
-      .Add("SIZE", "size_bytes", load.size_bytes(), api::SizeText(load.size_bytes()))
+      .Add("SIZE", "size_bytes", load.size_bytes(),
+           load.size_unknown() ? "-" : api::SizeText(load.size_bytes()))
       .Add("READS/S", "reads_per_second", load.reads_per_second(),
            RateText(load.reads_per_second()))
       .Add("WRITES/S", "writes_per_second", load.writes_per_second(),
@@ -209,7 +214,8 @@ Columns ReportColumns(const DescribeRangeResponse& report, bool hex, uint64_t no
       .Field("last_index", report.last_index())
       .Field("lease_left_ms", LeaseLeftMs(report))
       .Add("size", "approximate_bytes", report.approximate_bytes(),
-           absl::StrCat("about ", report.approximate_bytes(), " bytes"))
+           TellsSize(report) ? absl::StrCat("about ", report.approximate_bytes(), " bytes")
+                             : "not known")
       .Field("floor_version", absl::StrCat(report.floor_version()))
       .Add(report.locks() > 0 ? "locks" : "", "locks", report.locks(), LocksText(report, now_ms))
       .Field("oldest_lock_version", absl::StrCat(report.oldest_lock_version()))
@@ -277,7 +283,11 @@ std::string ExplainText(const std::string& shown_key, const std::string& collect
     text += range.vacant() ? "It is kept for the next collection: it is empty.\n"
                            : "Its collection was dropped: it is empty.\n";
   }
-  absl::StrAppend(&text, "Size: about ", api::SizeText(report.approximate_bytes()), ".\n");
+  if (TellsSize(report)) {
+    absl::StrAppend(&text, "Size: about ", api::SizeText(report.approximate_bytes()), ".\n");
+  } else {
+    absl::StrAppend(&text, "Size: not known, because only a leader measures it.\n");
+  }
   if (report.locks() > 0) absl::StrAppend(&text, "Locks: ", LocksText(report, now_ms), ".\n");
   if (report.keeps_history()) absl::StrAppend(&text, "History: ", HistoryText(report), ".\n");
   if (report.has_load()) {

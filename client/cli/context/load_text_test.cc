@@ -85,6 +85,13 @@ TEST(LoadText, GivesNoTimeForALeaseWithoutAnEnd) {
               HasSubstr("Store 2 leads as the only voter, in term 9.\n"));
 }
 
+TEST(LoadText, GivesNoSizeThatNobodyHasMeasured) {
+  admin::v1::DescribeRangeResponse report = Report();
+  report.clear_load();
+  report.clear_approximate_bytes();
+  EXPECT_THAT(ExplainText("k", "orders", report, false, 0), HasSubstr("Size: not known"));
+}
+
 TEST(LoadText, ExplainsLocksAndHistory) {
   admin::v1::DescribeRangeResponse report = Report();
   report.set_locks(3);
