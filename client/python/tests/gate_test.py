@@ -5,8 +5,10 @@ import asyncio
 import pytest
 
 import rasputin
+from rasputin import _protocol
 from rasputin._attempts import Attempts
 from rasputin._endpoints import Rotation
+from rasputin._failure import Failure
 from rasputin.aio._gate import Gate
 from rasputin.aio._scope import Scope
 
@@ -89,3 +91,23 @@ def test_only_a_transaction_outlasts_its_timeout_in_a_burst():
         assert first.deadline == queued.deadline == deadline + 300
 
     asyncio.run(main())
+
+
+@pytest.mark.parametrize(("advice_ms", "keeps_place"), [(1, False), (1001, True)])
+def test_a_call_keeps_its_place_after_long_advice(endpoint, advice_ms, keeps_place):
+    detail = _protocol.ErrorDetail(reason="ERROR_REASON_OVERLOADED")
+    detail.retry_after.FromMilliseconds(advice_ms)
+
+    async def main():
+        async with rasputin.aio.Client(endpoint, timeout=600) as client:
+            caller, refusals = client._caller, [Failure(8, "limited", detail)]
+            call = caller.attempts(None)
+
+            async def attempt(_link, _seconds):
+                if refusals:
+                    raise refusals.pop()
+                return call in caller.nodes.first_attempts._inside
+
+            return await caller.run(call, attempt)
+
+    assert asyncio.run(main()) == keeps_place

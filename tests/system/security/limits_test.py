@@ -4,10 +4,13 @@
 A limit is judged only by the least time that work must take, which no slow machine can break.
 """
 
+import http.client
 import json
+import ssl
 import time
 from typing import Any
 
+from tests.harness import network
 from tests.harness.waiting import until
 from tests.system.security.cluster import SecretCluster, SecurityCase, main
 
@@ -15,12 +18,14 @@ from tests.system.security.cluster import SecretCluster, SecurityCase, main
 class LimitsTest(SecurityCase):
 
     cluster: SecretCluster
+    etcd_port: int
 
     @classmethod
     def setUpClass(cls) -> None:
         cls.cluster = SecretCluster(1)
         cls.addClassCleanup(cls.cluster.close)
-        cls.cluster.found()
+        cls.etcd_port = network.free_ports(1)[0]
+        cls.cluster.found(f"--etcd-ports={cls.etcd_port}", "--etcd-keyspace=k8s")
 
     def application(self, name: str, *flags: str) -> Any:
         folder = self.cluster.application(name, *flags)
@@ -103,6 +108,34 @@ class LimitsTest(SecurityCase):
         self.assertGreater(report.bytes_per_second, report.operations_per_second)
         self.assertEqual(report.errors_per_second, 0)
         self.assertEqual(untagged.errors_per_second, untagged.operations_per_second)
+
+    def test_the_gateway_of_a_keyspace_counts_and_limits_too(self) -> None:
+        cluster, folder = self.cluster, self.cluster.home / "etcd"
+        cluster.rasputin("credential", "create", "etcd", "--allow=read,write:k8s", "--out", folder,
+                         "--allow=inspect", "--operations=10")
+        token = (folder / "token").read_text().strip()
+        connection = http.client.HTTPSConnection(
+            cluster.host(0), self.etcd_port, context=ssl.create_default_context(
+                cafile=folder / "ca.crt"))
+        self.addCleanup(connection.close)
+        headers = {"Authorization": token, "Rasputin-Tag": "json"}
+
+        def put() -> bool:
+            try:
+                connection.request("POST", "/v3/kv/put", '{"key": "YQ=="}', headers)
+            except ConnectionRefusedError:
+                connection.close()
+                return False
+            response = connection.getresponse()
+            response.read()
+            return response.status == 200
+        until(put, "the keyspace")
+        began = time.monotonic()
+        self.assertTrue(all(put() for _ in range(20)))
+        self.assertGreater(time.monotonic() - began, 0.8)
+        groups = cluster.caller(token=token).ok("ClusterService/GetOverview").stores[0].clients
+        self.assertEqual([(group.user, group.connections, group.operations_per_second > 0)
+                          for group in groups if group.tag == "json"], [("etcd", 1, True)])
 
 
 if __name__ == "__main__":

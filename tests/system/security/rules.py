@@ -116,6 +116,7 @@ NEUTRAL_FIELDS = {
     # Nodes trust each other, so only what says who they are counts on the peer port.
     "ReplicateRequest": "messages requests replies pieces",
     "LeasesRequest": "messages",
+    "InspectRequest": "slow_calls_max",
     "Hello": "wall_us lease_duration_us clock_rate_error_max_ppb known_version",
     "BootstrapRequest": "manifest versioned_manifest",
     "StoreDescriptor": "store_id client_address locality state etcd_port",
@@ -410,9 +411,11 @@ def _cluster_cases():
     yield Case("CollectionService/EndHolds", has("operate"), dict(name="absent"), ("NOT_FOUND",))
     yield Case("DirectoryService/ListRanges", has("inspect"), dict(from_key=b"\0", limit=1))
     yield Case("DirectoryService/ListRanges", has("inspect"), dict(collection="orders"))
+    yield Case("DirectoryService/ListRanges", has("inspect"), dict(from_range_id=1))
     for name, fields in dict(GetStatus={}, ListStores={}, DescribeRange=dict(range_id=1),
                              ListAudit={}, GetPlan={}, ListLoads=dict(limit=1), ListProblems={},
-                             GetOverview={}, CheckStop=dict(store_ids=[1]), ListSettings={},
+                             GetOverview=dict(slow_calls_max=1),
+                             CheckStop=dict(store_ids=[1]), ListSettings={},
                              GetHeatMap=dict(span_seconds=60, columns=2, rows=2, collection_id=2,
                                              measure="HEAT_MEASURE_READS")).items():
         yield Case("ClusterService/" + name, has("inspect"), fields)
