@@ -126,7 +126,7 @@ rasputin::client::CredentialDefaults DefaultCredentials() {
   defaults.token_file = Variable("RASPUTIN_TOKEN_FILE");
   if (const char* file = getenv("RASPUTIN_SECRET_FILE")) defaults.secret_file = file;
   defaults.machine_secret_file = rasputin::api::kDefaultSecretFile;
-  defaults.tag = Variable("RASPUTIN_TAG");
+  defaults.tag = Variable("RASPUTIN_CLIENT_TAG");
   return defaults;
 }
 

@@ -321,7 +321,7 @@ absl::Status PrepareTag(const CredentialDefaults& defaults, Context* context) {
   const absl::Status fits = CheckTag(tag);
   if (fits.ok()) return fits;
   return absl::InvalidArgumentError(
-      absl::StrCat(line.Has("tag") ? "flag --tag: " : "RASPUTIN_TAG: ", fits.message()));
+      absl::StrCat(line.Has("tag") ? "flag --tag: " : "RASPUTIN_CLIENT_TAG: ", fits.message()));
 }
 
 absl::Status PrepareCredentials(const CredentialDefaults& defaults, Context* context) {

@@ -20,7 +20,7 @@ struct CredentialDefaults {
   std::string token_file;
   std::optional<std::string> secret_file{};  // RASPUTIN_SECRET_FILE, which may be set but empty.
   std::string machine_secret_file{};  // It counts if nothing else is named, and it can be read.
-  std::string tag{};                  // This is RASPUTIN_TAG, or "" if that is not set.
+  std::string tag{};                  // This is RASPUTIN_CLIENT_TAG, or "" if that is not set.
 };
 
 // `arguments` without the program's name; `endpoints`: the environment's RASPUTIN_ENDPOINTS, "" if

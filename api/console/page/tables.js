@@ -200,7 +200,7 @@ function ofAllStores(cluster, field) {
 function groupsOfClients(cluster) {
   const groups = new Map();
   for (const one of ofAllStores(cluster, 'clients')) {
-    const origin = !one.tag && !one.user && [one.address, one.user_agent];
+    const origin = !one.tag && [one.address, one.user_agent];
     const key = JSON.stringify([one.others, one.user, one.tag, origin]);
     if (!groups.has(key)) groups.set(key, []);
     groups.get(key).push(one);

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "absl/strings/ascii.h"
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "absl/strings/str_join.h"
@@ -206,6 +207,8 @@ std::string HotKeysText(const admin::v1::ListLoadsResponse& loads, size_t rows, 
   for (const admin::v1::RangeActivity& range : loads.ranges()) {
     const double requests = range.load().reads_per_second() + range.load().writes_per_second();
     for (const type::v1::HotKey& hot : range.hot_keys()) {
+      if (absl::StartsWith(hot.collection(), "@"))
+        continue;  // The cluster keeps these rows itself.
       listed.push_back({range.load().range_id(), requests * hot.share(), &hot});
     }
   }

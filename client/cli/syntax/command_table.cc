@@ -75,7 +75,8 @@ CommandTable MakeTable() {
        "File that holds your token; it needs --certs-dir, and wins over a certificate there. "
        "RASPUTIN_TOKEN_FILE gives the default."},
       {"tag", "NAME", "",
-       "Names the command in `rasputin top` and among slow calls. RASPUTIN_TAG gives the default, "
+       "Names the command in `rasputin top` and among slow calls. RASPUTIN_CLIENT_TAG gives the "
+       "default, "
        "or else it is like rasputin.kv-import. An empty NAME means none."},
       {"timeout", "TIME", "10s",
        "How long to try, for example 500ms or 1m. Unless it is given, nodes to which no connection "

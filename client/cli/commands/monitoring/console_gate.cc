@@ -36,7 +36,8 @@ api::HttpServer::LateHandler BehindSecret(std::string secret, api::HttpServer::L
       return api::ReplyWith(
           reply, api::RenderConsoleError(absl::StatusCode::kNotFound,
                                          "Open the whole address that `rasputin console` has "
-                                         "printed. It changes with each start.",
+                                         "printed, and then append the part of your link from # "
+                                         "on. The address changes with each start.",
                                          api::ConsoleKeys::kHidden));
     }
     request.secret = secret;
