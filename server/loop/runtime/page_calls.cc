@@ -47,22 +47,40 @@ std::optional<Rpc> FrontMethodOfPage(const std::string& path) {
 }
 
 // A keyspace may have its own users or certificates, which the console's address cannot check.
-CallResult WithoutKeysOfKeyspace(CallResult result) {
-  admin::v1::DescribeRangeResponse report;
-  if (result.code != absl::StatusCode::kOk) return result;
-  if (!report.ParseFromString(std::string(result.body))) {
-    return PageCallFailure(absl::StatusCode::kInternal,
-                           "The answer cannot be read. Ask another node.");
-  }
-  if (report.range().collection_type() != type::v1::COLLECTION_TYPE_ETCD) return result;
-  for (type::v1::HotKey& hot : *report.mutable_hot_keys()) {
+void WithholdIfOfKeyspace(const type::v1::RangeDescriptor& range,
+                          google::protobuf::RepeatedPtrField<type::v1::HotKey>* keys) {
+  const bool is_known = range.collection_id() != 0;
+  if (is_known && range.collection_type() != type::v1::COLLECTION_TYPE_ETCD) return;
+  for (type::v1::HotKey& hot : *keys) {
     hot.clear_collection();
     hot.clear_key();
     hot.clear_is_cut();
     hot.set_withheld(true);
   }
-  result.body = absl::Cord(report.SerializeAsString());
-  return result;
+}
+
+void WithholdKeysOfKeyspaces(admin::v1::DescribeRangeResponse* report) {
+  WithholdIfOfKeyspace(report->range(), report->mutable_hot_keys());
+}
+
+void WithholdKeysOfKeyspaces(admin::v1::ListLoadsResponse* loads) {
+  for (admin::v1::RangeActivity& one : *loads->mutable_ranges())
+    WithholdIfOfKeyspace(one.route().range(), one.mutable_hot_keys());
+}
+
+template <typename Response>
+PageCalls::Finish WithoutKeysOfKeyspaces(const PageCalls::Finish& finish) {
+  return [finish](CallResult result) {
+    if (result.code != absl::StatusCode::kOk) return finish(result);
+    Response response;
+    if (!response.ParseFromString(std::string(result.body))) {
+      return finish(PageCallFailure(absl::StatusCode::kInternal,
+                                    "The answer cannot be read. Ask another node."));
+    }
+    WithholdKeysOfKeyspaces(&response);
+    result.body = absl::Cord(response.SerializeAsString());
+    finish(result);
+  };
 }
 
 // Joins the responses of a stream as Console::Done wants them. It deletes itself after Done.
@@ -109,8 +127,12 @@ void PageCalls::Start(const std::string& path, const absl::Cord& request, const 
   }
   if (*method == Rpc::kKeyspaceDump) return DumpIfOpen(request, finish);
   if (*method == Rpc::kClusterDescribeRange) {
-    return Enqueue({*method, request,
-                    [finish](const CallResult& result) { finish(WithoutKeysOfKeyspace(result)); }});
+    return Enqueue(
+        {*method, request, WithoutKeysOfKeyspaces<admin::v1::DescribeRangeResponse>(finish)});
+  }
+  if (*method == Rpc::kClusterListLoads) {
+    return Enqueue(
+        {*method, request, WithoutKeysOfKeyspaces<admin::v1::ListLoadsResponse>(finish)});
   }
   Enqueue({*method, request, finish});
 }
