@@ -66,6 +66,10 @@ Principal::Principal(Proof proof, Caller named, const Permissions* permissions)
     caller_.client_id_mask = user->client_id_mask;
     if (user->limit != nullptr) limit_ = *user->limit;
   }
+  if (limit_.has_value()) {
+    caller_.operations_per_second = limit_->operations_per_second();
+    caller_.bytes_per_second = limit_->bytes_per_second();
+  }
   caller_.operates = grants_.Has(type::v1::ACTION_OPERATE);
   caller_.is_admin = grants_.Has(type::v1::ACTION_ADMIN);
 }

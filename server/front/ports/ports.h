@@ -123,6 +123,9 @@ struct Caller {
   bool is_admin = false;            // The caller may act on the tokens of others.
   const Sight* sight = nullptr;     // With null, the caller sees everything.
   bool operates = false;            // The caller may act on the leases and backups of others.
+  // These are the user's limit [T-140]. A rate of 0 has none.
+  uint64_t operations_per_second = 0;
+  uint64_t bytes_per_second = 0;
 };
 
 // What a caller who is no user of the cluster has shown at the port of a keyspace. The keyspace's

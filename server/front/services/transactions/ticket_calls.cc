@@ -146,7 +146,11 @@ Task<CallResult> TicketCalls::AwaitTurn(OpenCall call, txn::v1::AwaitTurnRequest
   const Duration wait =
       std::clamp<Duration>((call.deadline - now().boot) / 2, {}, TicketQueues::kWaitMax);
   ticket.set_waited_ms(request.waited_ms());
-  ticket.set_reserves(ticket.lost_ms() >= kLostMsMax);
+  // [T-71] The reads of a limited user wait at the ports, and other writers would wait with them.
+  const Caller* const caller = calls_->CallerOf(call.id);
+  const bool is_limited =
+      caller != nullptr && (caller->operations_per_second != 0 || caller->bytes_per_second != 0);
+  ticket.set_reserves(ticket.lost_ms() >= kLostMsMax && !is_limited);
   co_return co_await Shield(
       &tasks_, TakeTicket(call.id, std::move(ticket), now().boot + wait, call.deadline));
 }
