@@ -90,11 +90,16 @@ const Items::Collection* Items::Cached(absl::string_view name, type::v1::Collect
   return adds == AddsData::kYes && known->over_quota() ? nullptr : known;
 }
 
+Caller Items::CallerOf(CallId id) const {
+  const Caller* const caller = calls_->CallerOf(id);
+  return caller == nullptr ? Caller() : *caller;
+}
+
 Task<RefusalOr<Items::Collection>> Items::Resolve(std::string name, type::v1::CollectionType type,
                                                   AddsData adds, Instant deadline) {
   scheduler_->SetStamp(router_->renames());
   if (const Collection* known = Cached(name, type, adds)) co_return *known;
-  deadline = std::min(deadline, now().boot + options_->call_duration_max);
+  deadline = std::min(meta_->LookupDeadline(deadline), now().boot + options_->call_duration_max);
   // The name may just have passed to a collection of another type.
   const Collection* cached = router_->FindCollection(name);
   const bool is_stale = cached != nullptr && cached->type() != type;

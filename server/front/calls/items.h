@@ -64,6 +64,8 @@ class Items : public FrontPart {
   // another collection, or is closed after a loss.
   Task<RefusalOr<Collection>> Resolve(std::string name, type::v1::CollectionType type,
                                       AddsData adds, Instant deadline);
+  // Returns an anonymous caller if the call has none.
+  Caller CallerOf(CallId id) const;
   // Returns the collection if Resolve would succeed at once, or else null. Do not keep the pointer.
   const Collection* Cached(absl::string_view name, type::v1::CollectionType type,
                            AddsData adds) const;

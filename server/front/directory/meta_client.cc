@@ -236,6 +236,12 @@ Task<AnswerOr<Collection>> MetaClient::FindCollection(std::string name, Instant 
   }
 }
 
+Instant MetaClient::LookupDeadline(Instant deadline) const {
+  const bool hurries =
+      deadline == Instant::max() && dispatcher_->LacksMajority(now(), RangeId(api::kMetaRangeId));
+  return hurries ? now().boot + kStreamMajorityWait : deadline;
+}
+
 Task<MetaClient::SharedRead<Collection>> MetaClient::ShareCollection(std::string name) {
   const Instant ends = now().boot + kLookupDuration;
   SharedRead<Collection> read;

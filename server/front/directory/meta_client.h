@@ -66,6 +66,9 @@ class MetaClient : public FrontPart {
   // kFailedPrecondition if it is being created. A collection that exists is returned even then.
   // A closed one gives kNotLeader, unless it is named NAME@ID [T-92].
   Task<AnswerOr<Collection>> FindCollection(std::string name, Instant deadline);
+  // Returns the deadline for the lookups of a client's call. It is the call's own, unless that has
+  // none and the directory has lost its majority.
+  Instant LookupDeadline(Instant deadline) const;
   // Works like FindCollection, but always reads the meta range.
   Task<AnswerOr<Collection>> ReadCollection(std::string name, Instant deadline);
   // [E-16] Remembers that a keyspace of this name has reached a revision. Returns that, or one

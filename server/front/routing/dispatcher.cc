@@ -93,6 +93,10 @@ void Dispatcher::ExplainFailure(const ClockReading& now, RangeAnswer* answer) co
   if (!stopping_) MajorityCheck(self_, router_, store_, &reach_).Explain(now, answer);
 }
 
+bool Dispatcher::LacksMajority(const ClockReading& now, RangeId range) const {
+  return MajorityCheck(self_, router_, store_, &reach_).IsLost(now, range);
+}
+
 Promise<RangeAnswer> Dispatcher::Post(RangeCall&& call) {
   Promise<RangeAnswer> answer(scheduler_);
   Send(scheduler_->now(), std::move(call), answer);
@@ -485,7 +489,7 @@ void Dispatcher::OnFailure(const ClockReading& now, PendingCall* pending, Failur
       IsCutOff(now, pending->call, self_, *router_, *store_) ||
       (lacks_leader && HasSoughtEnough(now, pending->call)) ||
       (lacks_leader && now.boot >= pending->call.awaits_majority_until &&
-       MajorityCheck(self_, router_, store_, &reach_).IsLost(now, pending->call.range)) ||
+       LacksMajority(now, pending->call.range)) ||
       (failure == Failure::kOverloaded && !calls_.Park(pending))) {
     return calls_.Finish(pending, std::move(response));
   }

@@ -106,6 +106,8 @@ class Dispatcher {
 
   // See MajorityCheck::Explain. The answers of the dispatcher itself have passed it already.
   void ExplainFailure(const ClockReading& now, RangeAnswer* answer) const;
+  // See MajorityCheck::IsLost. The knowledge may be old, so a call must still try the range.
+  bool LacksMajority(const ClockReading& now, RangeId range) const;
 
   StoreId self() const { return self_; }
 

@@ -8,6 +8,7 @@
 #include "absl/cleanup/cleanup.h"
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
+#include "api/route/full_key.h"
 #include "range/types/formats.h"
 #include "server/front/calls/collection_checks.h"
 #include "server/front/directory/cluster_version.h"
@@ -15,6 +16,7 @@
 #include "server/front/ports/feed_position.h"
 #include "server/front/ports/history_name.h"
 #include "server/front/ports/keyspace_rows.h"
+#include "server/front/routing/dispatcher.h"
 
 namespace rasputin::server {
 namespace {
@@ -62,6 +64,22 @@ absl::StatusOr<FeedPosition> RequestedPosition(const change::v1::SubscribeReques
   return FeedPosition{*name};
 }
 
+// Returns a range of the interval that has lost its majority, or else no id. The directory stands
+// for a range that is not known.
+RangeId FindRangeWithoutMajority(const ClockReading& now, const CollectionInterval& interval,
+                                 const api::Router& router, const Dispatcher& dispatcher) {
+  const std::string end =
+      api::FullKey(interval.collection + (interval.end.empty() ? 1 : 0), interval.end);
+  for (std::string key = api::FullKey(interval.collection, interval.start); key < end;) {
+    const range::RangeDescriptor* const range = router.Locate(key);
+    const RangeId id(range == nullptr ? api::kMetaRangeId : range->range_id());
+    if (dispatcher.LacksMajority(now, id)) return id;
+    if (range == nullptr || range->end_key().empty()) break;
+    key = range->end_key();
+  }
+  return RangeId();
+}
+
 }  // namespace
 
 ChangeCalls::ChangeCalls(PartList* parts, const FrontOptions* options, StorePort* store,
@@ -72,6 +90,7 @@ ChangeCalls::ChangeCalls(PartList* parts, const FrontOptions* options, StorePort
     : FrontPart(parts),
       options_(options),
       router_(router),
+      dispatcher_(dispatcher),
       meta_(meta),
       calls_(calls),
       protections_(protections),
@@ -116,11 +135,14 @@ Task<CallResult> ChangeCalls::BeginSubscription(CallId id, change::v1::Subscribe
     co_return RefuseInvalid(absl::InvalidArgumentError(
         "only a collection of the type kv has `previous`: leave it out"));
   }
+  Subscriptions::Request wanted;
+  wanted.interval = IntervalOf(*collection, request.start(), request.end());
+  const RangeId lost = FindRangeWithoutMajority(now(), wanted.interval, *router_, *dispatcher_);
+  if (lost.IsSet() && deadline == Instant::max()) deadline = now().boot + kStreamMajorityWait;
   const Instant soon = std::min(deadline, now().boot + options_->subscriptions.unavailable_after);
   answer = co_await positions_->Check(from->history, request.collection(), collection->id(), soon);
   if (answer.ok() && request.previous())
     answer = co_await version_->Require(range::kChangeIndexVersion, soon);
-  Subscriptions::Request wanted;
   wanted.from = *from;
   wanted.from.claim = 0;  // [T-125] Other streams, which may have other keys, cannot acknowledge.
   const bool is_named = !request.name().empty();
@@ -129,7 +151,6 @@ Task<CallResult> ChangeCalls::BeginSubscription(CallId id, change::v1::Subscribe
     answer = admitted;
     wanted.from = *admitted;
   }
-  wanted.interval = IntervalOf(*collection, request.start(), request.end());
   wanted.also_held = JournalIntervalOf(*collection);
   wanted.by_key = request.by_key();
   wanted.parts = {request.keys_only(), request.previous()};
@@ -140,6 +161,11 @@ Task<CallResult> ChangeCalls::BeginSubscription(CallId id, change::v1::Subscribe
   if (answer.ok())
     answer = co_await CheckPosition(wanted.interval, wanted.from.history.version, deadline);
   if (answer.ok()) answer = co_await subscriptions_.Add(id, std::move(wanted), deadline);
+  // The call may have waited behind another one's command, and so have no answer of the range.
+  if (lost.IsSet() && !answer.ok() && !answer.range.IsSet()) {
+    answer.range = lost;
+    dispatcher_->ExplainFailure(now(), &answer);
+  }
   if (is_named) NamedSubscribers::AdviseIfGone(&answer);
   co_return ToCallResult(answer, *router_);
 }
@@ -177,7 +203,8 @@ Task<RefusalOr<ChangeCalls::WatchTarget>> ChangeCalls::FindTarget(CallId id,
 
 Task<RefusalOr<Collection>> ChangeCalls::FindCollection(CallId id, std::string name,
                                                         Instant deadline) {
-  AnswerOr<Collection> collection = co_await meta_->FindCollection(std::move(name), deadline);
+  const Instant until = meta_->LookupDeadline(deadline);
+  AnswerOr<Collection> collection = co_await meta_->FindCollection(std::move(name), until);
   if (!collection.ok()) co_return ToCallResult(collection, *router_);
   if (!IsOfUsers(collection->type())) {
     co_return RefuseOtherType(*collection, type::v1::COLLECTION_TYPE_KV);

@@ -57,6 +57,7 @@ class ChangeCalls : public FrontPart {
 
   const FrontOptions* const options_;
   api::Router* const router_;
+  Dispatcher* const dispatcher_;
   MetaClient* const meta_;
   CallTable* const calls_;
   ProtectedTimestamps* const protections_;

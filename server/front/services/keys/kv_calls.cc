@@ -146,7 +146,8 @@ Task<> KvCalls::AwaitCollection(OpenCall call, kv::RequestFields fields) {
 }
 
 Instant KvCalls::WaitUntil(const OpenCall& call) const {
-  return call.deadline == Instant::max() ? now().boot + options_->call_duration_max : call.deadline;
+  const Instant deadline = meta_->LookupDeadline(call.deadline);
+  return deadline == Instant::max() ? now().boot + options_->call_duration_max : deadline;
 }
 
 void KvCalls::Begin(const ClockReading& now, OpenCall&& call, kv::RequestFields&& fields,
