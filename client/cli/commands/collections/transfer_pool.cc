@@ -10,6 +10,7 @@
 #include "absl/strings/str_cat.h"
 #include "api/text/amounts.h"
 #include "client/cli/context/interrupt.h"
+#include "client/status.h"
 
 namespace rasputin::client {
 namespace {
@@ -46,6 +47,7 @@ TransferResult TransferResult::Failed(const absl::Status& error, ExitCode code) 
 TransferResult TransferResult::FailedInCluster(const absl::Status& error, bool mutation) {
   TransferResult result{ExitCodeOf(error, mutation), ExplainError(error, mutation)};
   result.is_from_cluster = true;
+  result.is_overloaded = ReasonOf(error) == v1::ERROR_REASON_OVERLOADED;
   result.stops = result.code != kRefused || absl::IsNotFound(error) ||
                  absl::IsUnauthenticated(error) || absl::IsResourceExhausted(error);
   return result;
@@ -89,7 +91,8 @@ bool TransferPool::stopped() {
 }
 
 bool TransferPool::MayStart() const {
-  return !queue_.empty() && weight_under_way_ + WeightOf(queue_.front()) <= kPoolWeightMax;
+  return !queue_.empty() && under_way_ < under_way_max_ &&
+         weight_under_way_ + WeightOf(queue_.front()) <= kPoolWeightMax;
 }
 
 void TransferPool::Work() {
@@ -99,9 +102,11 @@ void TransferPool::Work() {
     work_.wait(lock, [this] { return stopped_ || MayStart() || (all_added_ && queue_.empty()); });
     if (Interrupt::signal() != 0) stopped_ = true;
     if (stopped_ || queue_.empty()) break;
-    const Transfer transfer = std::move(queue_.front());
+    Transfer transfer = std::move(queue_.front());
     queue_.pop_front();
     weight_under_way_ += WeightOf(transfer);
+    ++under_way_;
+    const size_t allowed = under_way_max_;
     room_.notify_one();
     if (MayStart()) work_.notify_one();
     lock.unlock();
@@ -114,6 +119,13 @@ void TransferPool::Work() {
     });
     lock.lock();
     weight_under_way_ -= WeightOf(transfer);
+    --under_way_;
+    if (result.is_overloaded && allowed > 1) {
+      under_way_max_ = std::min(under_way_max_, allowed / 2);
+      passed_ -= passed;
+      queue_.push_front(std::move(transfer));
+      continue;
+    }
     passed_ += kind_ == kRemove ? 1 : transfer.bytes - passed;
     if (result.code == kDone || Interrupt::signal() == 0)
       Count(transfer.source, transfer.bytes, result);

@@ -34,7 +34,8 @@ struct TransferResult {
   std::string why{};
   bool is_unchanged = false;
   bool is_from_cluster = false;
-  bool stops = false;  // The other transfers would fail as well.
+  bool stops = false;          // The other transfers would fail as well.
+  bool is_overloaded = false;  // The transfer may succeed with fewer others beside it.
 };
 
 class TransferPool {
@@ -85,6 +86,8 @@ class TransferPool {
   std::deque<Transfer> queue_;
   bool all_added_ = false;
   bool stopped_ = false;
+  size_t under_way_ = 0;
+  size_t under_way_max_ = parallel_;  // It falls when the cluster refuses so many.
   uint64_t weight_under_way_ = 0;
   uint64_t total_ = 0;  // These two count bytes, or else removals.
   uint64_t passed_ = 0;

@@ -201,7 +201,8 @@ Task<CallResult> ObjectCalls::BeginUpload(OpenCall call) {
                                                 kResumeKeyBytesMax, " are allowed: hash it")));
   }
   if (!status.ok()) co_return RefuseInvalid(status);
-  const Uploads::Terms terms = {request.size(), request.resume_key()};
+  const Uploads::Terms terms = {request.size(), request.resume_key(),
+                                items_->CallerOf(call.id).bytes_per_second};
   const auto begun = co_await Shield(&tasks_, uploads_.Begin(*target, terms));
   if (!begun.ok()) co_return ToCallResult(begun, *router_);
   co_return OkResult(*begun);

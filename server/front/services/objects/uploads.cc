@@ -3,6 +3,7 @@
 #include "server/front/services/objects/uploads.h"
 
 #include <algorithm>
+#include <bit>
 #include <chrono>
 #include <cstddef>
 #include <optional>
@@ -44,6 +45,15 @@ std::string FlawOf(const ObjectTally& chunks, const storage::v1::ObjectHead& hea
   return "";
 }
 
+// [T-140] Libraries have up to eight pieces under way, and all must start within the two seconds
+// that an attempt may wait for its user's limit.
+uint32_t PieceBytesAtRate(uint32_t usual, uint64_t bytes_per_second) {
+  constexpr uint64_t kLimitedPieceBytesMin = 64 << 10;
+  if (bytes_per_second == 0) return usual;
+  const uint64_t fitting = std::max(std::bit_floor(bytes_per_second / 4), kLimitedPieceBytesMin);
+  return static_cast<uint32_t>(std::min<uint64_t>(usual, fitting));
+}
+
 }  // namespace
 
 Task<AnswerOr<BeginUploadResponse>> Uploads::Begin(ObjectTarget target, Terms terms) {
@@ -68,7 +78,8 @@ Task<AnswerOr<BeginUploadResponse>> Uploads::Begin(ObjectTarget target, Terms te
 Task<AnswerOr<BeginUploadResponse>> Uploads::BeginAnew(ObjectTarget target, Terms terms) {
   ++counters_->objects.uploads_begun;
   ObjectCommand command;
-  command.mutable_upload()->set_piece_bytes(options_->objects.piece_bytes);
+  command.mutable_upload()->set_piece_bytes(
+      PieceBytesAtRate(options_->objects.piece_bytes, terms.bytes_per_second));
   if (terms.size != 0) command.mutable_head()->set_size(terms.size);
   command.set_resume_key(terms.resume_key);
   const auto upload = co_await Extend(target, Operation::kObjectBegin, std::move(command));

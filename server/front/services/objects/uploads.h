@@ -31,6 +31,7 @@ class Uploads {
   struct Terms {
     uint64_t size = 0;
     std::string resume_key{};
+    uint64_t bytes_per_second = 0;  // A new upload gets pieces that fit this limit, unless it is 0.
   };
 
   Uploads(const FrontOptions* options, FrontCounters* counters, Scheduler* scheduler,
