@@ -108,6 +108,13 @@ void CallHandler::CountAnswer(size_t operations, size_t bytes, size_t errors) {
   if (limit_ != nullptr) limit_->OnAnswered(Now(), operations, bytes);
 }
 
+void CallHandler::CountLate(const absl::Cord& response) {
+  const size_t operations = method_.rpc ? CountLateOperations(*method_.rpc, response) : 0;
+  if (operations == 0) return;
+  Count({.operations = operations});
+  if (limit_ != nullptr) limit_->OnLateOperations(Now(), operations);
+}
+
 void CallHandler::CountPage(size_t bytes) {
   const consensus::Instant now = Now();
   Count({});

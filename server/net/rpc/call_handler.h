@@ -212,6 +212,8 @@ class CallHandler : public StreamHandler, public RelayedCall::Receiver {
   size_t CountRequest(const absl::Cord& request);
   // `errors` are among the `operations`.
   void CountAnswer(size_t operations, size_t bytes, size_t errors = 0);
+  // Counts the operations that only the answer to a single request shows.
+  void CountLate(const absl::Cord& response);
   // Counts a further message of a long call, in either direction. A pause may follow.
   void CountPage(size_t bytes);
   // Counts the operations without an answer as failed, or else the call itself.

@@ -139,6 +139,7 @@ class OneRequestHandler final : public CallHandler, private CallWindow::Waiter {
     size_t errors = 0;
     if (method_.rpc == Rpc::kKvBatch) errors = watch_.OnBatchResponse(Now(), result.body);
     CountAnswer(operations_, result.body.size(), errors);
+    if (!in_parts_) CountLate(result.body);
     stream_->WatchRelease(result.body);
     if (!in_parts_) return stream_->Answer(std::move(result.body));
     stream_->SendPart(std::move(result.body));

@@ -69,6 +69,16 @@ size_t CountOperations(Rpc rpc, const absl::Cord& request) {
   return std::max<size_t>(count, 1);
 }
 
+size_t CountLateOperations(Rpc rpc, const absl::Cord& response) {
+  if (rpc != Rpc::kKvDeleteInterval && rpc != Rpc::kEtcdDeleteRange) return 0;
+  const uint32_t deleted_field = rpc == Rpc::kKvDeleteInterval ? 1 : 2;
+  for (api::CordFields fields(response); fields.Next();) {
+    if (fields.field() == deleted_field && fields.type() != api::WireType::kBytes)
+      return std::max<uint64_t>(fields.number(), 1) - 1;
+  }
+  return 0;
+}
+
 bool IsLimited(Rpc rpc) {
   constexpr Rpc kFreeCalls[] = {
       Rpc::kLockRelease,       Rpc::kTxnAwaitTurn,       Rpc::kObjectProlongUpload,

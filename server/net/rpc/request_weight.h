@@ -19,6 +19,10 @@ size_t CountEntries(const absl::Cord& message);
 // Returns the operations of a batch or a transaction, and 1 for any other single request.
 size_t CountOperations(Rpc rpc, const absl::Cord& request);
 
+// Returns the operations that only the answer shows: the keys of a deleted interval, but for the
+// one that the request has counted for.
+size_t CountLateOperations(Rpc rpc, const absl::Cord& response);
+
 // Returns whether a user's limit applies to such calls. It does not to those that keep a lease or
 // free a lock, that libraries need to find their way, or that operate the cluster.
 bool IsLimited(Rpc rpc);

@@ -33,6 +33,19 @@ TEST(RequestWeight, BatchesAndTransactionsCountByTheirOperations) {
   EXPECT_TRUE(CarriesTurn(Rpc::kTxnCommit, absl::Cord(commit.SerializeAsString())));
 }
 
+TEST(RequestWeight, ADeletedIntervalCountsByItsKeys) {
+  kv::v1::DeleteIntervalResponse own;
+  own.set_version(9);
+  EXPECT_EQ(CountLateOperations(Rpc::kKvDeleteInterval, absl::Cord(own.SerializeAsString())), 0u);
+  own.set_deleted(5);
+  EXPECT_EQ(CountLateOperations(Rpc::kKvDeleteInterval, absl::Cord(own.SerializeAsString())), 4u);
+  EXPECT_EQ(CountLateOperations(Rpc::kKvSet, absl::Cord(own.SerializeAsString())), 0u);
+  etcdserverpb::DeleteRangeResponse etcd;
+  etcd.mutable_header()->set_revision(9);
+  etcd.set_deleted(3);
+  EXPECT_EQ(CountLateOperations(Rpc::kEtcdDeleteRange, absl::Cord(etcd.SerializeAsString())), 2u);
+}
+
 TEST(RequestWeight, ALimitCostsNoLeaseAndNoRouteAndCanAlwaysBeLifted) {
   for (const Rpc rpc : {Rpc::kLeaseKeepAlive, Rpc::kEtcdLeaseKeepAlive, Rpc::kLockRelease,
                         Rpc::kHealthCheck, Rpc::kDirectoryLookupRange, Rpc::kAuthPutUser,

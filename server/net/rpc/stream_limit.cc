@@ -213,6 +213,11 @@ void StreamLimit::OnAnswered(Instant now, size_t operations, size_t bytes) {
   mean += (each - mean) * (mean == 0 ? 1 : std::min(billed / kOperationsAveraged, 1.0));
 }
 
+void StreamLimit::OnLateOperations(Instant now, size_t operations) {
+  const std::lock_guard<std::mutex> lock(user_->mutex);
+  user_->meter.Correct(now, user_->meter.CostOf(operations, 0));
+}
+
 Instant StreamLimit::OnPage(Instant now, size_t bytes) {
   const std::lock_guard<std::mutex> lock(user_->mutex);
   user_->meter.Correct(now, user_->meter.CostOf(0, bytes));

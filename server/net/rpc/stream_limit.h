@@ -68,6 +68,8 @@ class StreamLimit {
 
   // Settles operations that were taken, once they have their answers.
   void OnAnswered(consensus::Instant now, size_t operations, size_t bytes);
+  // Charges the operations that an answer has shown beyond those of its request.
+  void OnLateOperations(consensus::Instant now, size_t operations);
   // Charges a further message in either direction, and returns when the next one may follow.
   consensus::Instant OnPage(consensus::Instant now, size_t bytes);
 

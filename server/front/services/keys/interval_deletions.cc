@@ -105,7 +105,8 @@ Task<CallResult> IntervalDeletions::Delete(OpenCall call, kv::v1::DeleteInterval
   if (request.continuation().empty()) co_return co_await Begin(std::move(request), call.deadline);
   RefusalOr<Continuation> from = ReadContinuation(request, store_->manifest().cluster_id());
   if (!from.ok()) co_return from.refusal;
-  co_return co_await GoOn(std::move(request), std::move(*from), id, call.deadline);
+  const uint64_t rate = items_->CallerOf(call.id).operations_per_second;
+  co_return co_await GoOn(std::move(request), std::move(*from), id, rate, call.deadline);
 }
 
 Task<RefusalOr<uint64_t>> IntervalDeletions::FindCollection(std::string name, uint64_t expected,
@@ -171,12 +172,13 @@ Task<AnswerOr<uint64_t>> IntervalDeletions::FixVersion(CollectionInterval interv
 }
 
 Task<CallResult> IntervalDeletions::GoOn(Request request, Continuation from,
-                                         std::optional<kv::RequestId> id, Instant deadline) {
+                                         std::optional<kv::RequestId> id, uint64_t keys_max,
+                                         Instant deadline) {
   const RefusalOr<uint64_t> collection =
       co_await FindCollection(request.collection(), from.collection_id(), deadline);
   if (!collection.ok()) co_return collection.refusal;
   CollectionInterval rest = {*collection, from.resume_key(), request.end()};
-  AnswerOr<IntervalStep> step = co_await PlanStep(std::move(rest), deadline);
+  AnswerOr<IntervalStep> step = co_await PlanStep(std::move(rest), keys_max, deadline);
   if (!step.ok()) co_return ToCallResult(step, *router_);
   step->set_version(from.version());
   step->set_fingerprint(kv::Fingerprint().Add(request.continuation()).value());
@@ -204,7 +206,7 @@ Task<CallResult> IntervalDeletions::GoOn(Request request, Continuation from,
 // ranges are closed at the deletion's version, so nothing that is written there later is to go.
 // The step begins at the first row, because a scan may have skipped any number of deleted entries
 // before it that a command would have to cross.
-Task<AnswerOr<IntervalStep>> IntervalDeletions::PlanStep(CollectionInterval rest,
+Task<AnswerOr<IntervalStep>> IntervalDeletions::PlanStep(CollectionInterval rest, uint64_t keys_max,
                                                          Instant deadline) {
   const Instant stops_at = now().boot + (deadline - now().boot) / 4;
   kv::v1::ScanRequest scan;
@@ -227,7 +229,9 @@ Task<AnswerOr<IntervalStep>> IntervalDeletions::PlanStep(CollectionInterval rest
   }
   scan.set_start(step.start());
   scan.clear_limit();
-  scan.set_count_only(true);
+  // [T-140] One call is charged only a few seconds of its user's rate, so it must not do more.
+  scan.set_count_only(keys_max == 0);
+  scan.set_page_rows_max(static_cast<uint32_t>(std::min<uint64_t>(keys_max, UINT32_MAX)));
   const auto counted = co_await ReadPage(rest.collection, scan, deadline);
   if (!counted.ok()) co_return counted;
   step.set_end(counted->more() ? counted->resume_key() : rest.end);

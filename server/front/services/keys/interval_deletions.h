@@ -51,11 +51,13 @@ class IntervalDeletions : public FrontPart {
   Task<RefusalOr<uint64_t>> FindCollection(std::string name, uint64_t expected, Instant deadline);
   Task<CallResult> Begin(Request request, Instant deadline);
   Task<CallResult> GoOn(Request request, Continuation from, std::optional<kv::RequestId> id,
-                        Instant deadline);
+                        uint64_t keys_max, Instant deadline);
   // [T-18] Returns a version that all earlier writes have reached, and that all later ones exceed.
   Task<AnswerOr<uint64_t>> FixVersion(CollectionInterval interval, Instant deadline);
   // Returns the next keys of `rest` that may have rows, as far as one step can cross them.
-  Task<AnswerOr<storage::v1::IntervalStep>> PlanStep(CollectionInterval rest, Instant deadline);
+  // Unless `keys_max` is 0, they have no more rows than that.
+  Task<AnswerOr<storage::v1::IntervalStep>> PlanStep(CollectionInterval rest, uint64_t keys_max,
+                                                     Instant deadline);
   Task<AnswerOr<kv::v1::ScanResponse>> ReadPage(uint64_t collection, kv::v1::ScanRequest scan,
                                                 Instant deadline);
 
