@@ -76,7 +76,7 @@ struct ClientOptions {
   // fewer changes of the history [L-44], so it is for tools that must run during an upgrade.
   bool subscribes_at_older_nodes = false;
   // This names the program in `rasputin top` and among slow calls [L-47]. It must pass CheckTag
-  // (limits.h), or else making the client ends the program (CHECK).
+  // (limits.h), or else all calls fail with INVALID_ARGUMENT.
   std::string tag{};
 };
 

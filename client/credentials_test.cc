@@ -229,6 +229,16 @@ TEST_P(CredentialsTest, SendsNothingToAWrongServerAndNamesTheCause) {
   }
 }
 
+TEST_P(CredentialsTest, AMalformedTagFailsEachCallBeforeItIsSent) {
+  options_.tag = "two\nlines";
+  for (int call = 0; call < 2; ++call) {
+    const absl::Status status = Set();
+    EXPECT_TRUE(absl::IsInvalidArgument(status)) << status;
+    EXPECT_THAT(std::string(status.message()), HasSubstr("the tag"));
+  }
+  EXPECT_EQ(server_.sets, 0);
+}
+
 TEST_P(CredentialsTest, NeverMixesTlsAndPlaintext) {
   FakeServer plain;
   UseToken('a');

@@ -16,6 +16,7 @@
 #include "client/internal/grpc_error.h"
 #include "client/internal/refusals.h"
 #include "client/internal/tls/diagnosis.h"
+#include "client/limits.h"
 #include "client/status.h"
 
 namespace rasputin::client {
@@ -165,6 +166,7 @@ class Attempts {
   }
 
   absl::Status NotReached(const Diagnosis::Finding& finding) const {
+    if (absl::Status fits = CheckTag(endpoints_->tag()); !fits.ok()) return fits;
     if (finding.everywhere) return CredentialsError(finding.misfit);
     const std::string where = absl::StrCat("no node could be reached at ", endpoints_->ToString());
     if (!finding.misfit.empty()) return NotReachedError(absl::StrCat(where, ": ", finding.misfit));

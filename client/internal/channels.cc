@@ -2,7 +2,6 @@
 
 #include "client/internal/channels.h"
 
-#include <glog/logging.h>
 #include <grpcpp/create_channel.h>
 #include <grpcpp/security/credentials.h>
 #include <grpcpp/support/client_interceptor.h>
@@ -92,9 +91,7 @@ std::optional<NamedAddress> NameAndTarget(const std::string& address) {
 }  // namespace
 
 ClientOptions WithTagHeader(ClientOptions options) {
-  const absl::Status fits = CheckTag(options.tag);
-  CHECK(fits.ok()) << fits.message();
-  if (!options.tag.empty())
+  if (!options.tag.empty() && CheckTag(options.tag).ok())
     options.interceptors.push_back(std::make_shared<TagHeaders>(options.tag));
   return options;
 }

@@ -19,6 +19,7 @@
 #include "client/endpoint_text.h"
 #include "client/internal/error_table.h"
 #include "client/internal/quiet_thread.h"
+#include "client/limits.h"
 #include "rasputin/v1/error.pb.h"
 
 namespace rasputin::client {
@@ -134,6 +135,7 @@ bool Endpoints::FindsOtherAddresses(uint64_t edition) {
 
 absl::StatusOr<Endpoints::Candidates> Endpoints::CandidatesFor(const std::string& preferred,
                                                                bool waiting) {
+  if (absl::Status fits = CheckTag(options_.tag); !fits.ok()) return fits;
   const std::lock_guard<std::mutex> lock(mutex_);
   const Clock::time_point now = Clock::now();
   absl::StatusOr<CredentialsPtr> current = source_.Current(now);

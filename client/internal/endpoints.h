@@ -87,6 +87,7 @@ class Endpoints {
   size_t size() const { return size_; }
   std::vector<std::string> NodeAddresses();
   const std::vector<std::string>& addresses() const { return addresses_; }
+  const std::string& tag() const { return options_.tag; }
   // When this source gives other credentials, all channels are made anew. Calls keep their own.
   CredentialSource& credentials() { return source_; }
   // Says whether this process may use the channels.

@@ -18,6 +18,7 @@
 #include "client/internal/error_table.h"
 #include "client/internal/refusals.h"
 #include "client/internal/request_stamp.h"
+#include "client/limits.h"
 
 namespace rasputin::client {
 namespace {
@@ -146,6 +147,7 @@ void Dispatcher::Start(OperationPtr operation) {
   operation->started = now_;
   operation->deadline = deadline;
   operation->send_by = deadline - std::min(kStreamAttemptTimeMin, (deadline - now_) / 8);
+  operation->error.Update(CheckTag(options_.tag));
   if (!credentials_.ok())
     operation->error.Update(CredentialsError(credentials_.status().message()));
   if (operation->error.ok()) return Route(std::move(operation));
