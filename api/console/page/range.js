@@ -22,6 +22,10 @@ export function keysOf(cluster, id, start, end) {
 }
 
 function leader(cluster, report) {
+  // The only voter has a lease without an end, which the report gives as many years.
+  if (report.serving && parseFloat(report.lease_left) > 365 * 86400) {
+    return `Store ${report.store_id} leads as the only voter, in term ${report.term}.`;
+  }
   if (report.serving) {
     return `Store ${report.store_id} leads, with a lease for ` +
         `${number(1000 * parseFloat(report.lease_left ?? 0))} ms more, in term ${report.term}.`;
