@@ -20,7 +20,7 @@ EXCUSES = {
     "It only reads.": (
         "watch", "client-lease get", "log describe", "log ls", "object stat", "object ls",
         "metrics query", "metrics series", "role ls", "user ls", "token ls", "console",
-        "store ok-to-stop"),
+        "store ok-to-stop", "subscriber ls"),
     "It calls no cluster.": (
         "help", "version", "completion bash", "completion zsh", "completion fish", "certs create",
         "certs show", "secret create", "secret ca"),
@@ -29,6 +29,7 @@ EXCUSES = {
     "It gives up data on purpose; tests/system/backup has it.": ("collection open",),
     "It undoes what the loads have written; the careless operator does it.": ("collection swap",),
     "It joins `kv export` to `kv import`; tests/system/backup has it.": ("kv copy",),
+    "The simulator has named subscribers under faults.": ("subscriber create", "subscriber remove"),
     "It needs Kubernetes; tests/packaging has it.": ("kubernetes start", "kubernetes stop"),
 }
 EXCUSED = {name for names in EXCUSES.values() for name in names}

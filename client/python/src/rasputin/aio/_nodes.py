@@ -169,7 +169,7 @@ class Link:
         if self.established:
             return
         if not in_time:
-            raise NoConnection(f"{self.address} did not answer in {timeout:.2g} s")
+            raise NoConnection(f"{self.address} did not answer in {max(timeout, 0):.2g} s")
         trouble = self._trouble
         raise Interrupted(sent=False) if trouble is None else NoConnection(trouble)
 
@@ -186,7 +186,7 @@ class Link:
         if not answered:
             # A first connection goes on being made.
             self.broken = self.was_established and not self.is_kept()
-            raise NoConnection(f"{self.address} did not answer in {limit:.2g} s")
+            raise NoConnection(f"{self.address} did not answer in {max(limit, 0):.2g} s")
         self.established = self.was_established = True
 
     async def _answers(self, scope: Scope, timeout: float) -> bool:

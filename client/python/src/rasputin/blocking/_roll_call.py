@@ -75,7 +75,7 @@ class RollCall:
                     self._conclude(link.address, own)
                     return
             if not due and (waited >= timeout or scope.ended):
-                raise NoConnection(f"{link.address} did not answer in {timeout:.2g} s")
+                raise NoConnection(f"{link.address} did not answer in {max(timeout, 0):.2g} s")
             for address, answer in due.items():
                 self._begin_question(address, answer, link if answer is own else None)
             scope.pause(min(max(waited / 4, _POLL_SECONDS_MIN), _ROUND_SECONDS_MIN))
