@@ -115,7 +115,7 @@ constexpr RpcRow kRows[] = {
     Serve<&SnapshotCalls::Snapshot>(Rpc::kTxnSnapshot, {Demand::kSnapshot, Effect::kNone}),
     Serve<&TicketCalls::AwaitTurn>(Rpc::kTxnAwaitTurn, {Demand::kAwaitTurn, Effect::kNone}, kWaits),
     Serve<&ChangeCalls::Subscribe>(Rpc::kChangeSubscribe, {Demand::kSubscribe, Effect::kNone},
-                                   kEndless),
+                                   kEndless | kOwnDeadline),
     Serve<&ChangeCalls::Watch>(Rpc::kChangeWatch, {Demand::kWatch, Effect::kNone}, kEndless),
     Serve<&NamedSubscribers::Create>(Rpc::kChangeCreateSubscriber,
                                      {Demand::kCreateSubscriber, Effect::kData}),

@@ -203,7 +203,8 @@ Task<RefusalOr<ChangeCalls::WatchTarget>> ChangeCalls::FindTarget(CallId id,
 
 Task<RefusalOr<Collection>> ChangeCalls::FindCollection(CallId id, std::string name,
                                                         Instant deadline) {
-  const Instant until = meta_->LookupDeadline(deadline);
+  const Instant until =
+      std::min(meta_->LookupDeadline(deadline), now().boot + options_->call_duration_max);
   AnswerOr<Collection> collection = co_await meta_->FindCollection(std::move(name), until);
   if (!collection.ok()) co_return ToCallResult(collection, *router_);
   if (!IsOfUsers(collection->type())) {
