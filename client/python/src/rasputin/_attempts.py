@@ -16,6 +16,8 @@ _FIRST_WAIT = 0.004
 _WAIT_MAX = 0.4
 _ATTEMPT_MIN = 0.05
 _OVERLOADS_MAX = 5
+# A node takes a second to tell a stream of a lost majority, and a wait precedes the attempt.
+_EXPLANATION_SECONDS = 2.0
 
 # The generator of the module `random` belongs to the program, and its state survives a fork.
 _random = random.SystemRandom()
@@ -56,6 +58,7 @@ class Attempts:
     # A node has said why it cannot serve, and so many attempts have got no connection since [L-2].
     _explanation: Failure | None = None
     _unanswered = 0
+    _answered_at = -math.inf
     _waits = 0
     _overloads = 0
     _refusals = 0
@@ -75,7 +78,8 @@ class Attempts:
         self.failing_since = min(self.failing_since, time.monotonic())
         if isinstance(failure, NoConnection):
             self._unanswered += 1
-        else:
+        elif not self._is_cut_short(failure):
+            self._answered_at = time.monotonic()
             explains = failure.code is Code.UNAVAILABLE and failure.reason is not None
             self._explanation, self._unanswered = failure if explains else None, 0
         if failure.reason is Reason.CONFLICT:
@@ -83,6 +87,14 @@ class Attempts:
         if self.write and failure.verdict.unknown:
             self.unknown = True
             self.bound_to = identity
+
+    def _is_cut_short(self, failure: Failure) -> bool:
+        """Tells whether a read ran out of time before its node could explain itself again."""
+        is_silence = failure.code is Code.DEADLINE_EXCEEDED and failure.reason is None
+        now = time.monotonic()
+        is_last = now + self.attempt_min >= self.deadline
+        is_short = now - self._answered_at < _EXPLANATION_SECONDS
+        return is_silence and is_last and is_short and not self.write
 
     @property
     def may_queue(self) -> bool:
