@@ -272,6 +272,7 @@ class Changes(Walk):
         self.shoot("hot-key")
         self.browser.find("#hottest button").click()
         self.browser.await_text("#range", r"Hot keys <b>bestseller has \d+%")
+        self.browser.await_text("#range", "Store 1 leads as the only voter, in term")
 
         watcher = self.start_console("--certs-dir", self.cluster.user_folder("watcher"))
         for url, words, secrets in ((watcher, "a key that you may not read", "bestseller"),

@@ -26,6 +26,7 @@ from tests.system.console.secret import CONSOLE_SECRET, WITH_SECRET, secret_flag
 from tests.system.security.cluster import SecurityCase, grant, main
 
 COLLECTION = "zebrafinch"
+ETCD_TYPE = 6
 USER = "narwhalkeeper"
 LABEL = "pangolinrack"
 KEYS = (b"quokka-in-the-open", b"wombat-\xff\xfe</script>", b"yak" * 2700)
@@ -272,6 +273,17 @@ class WithoutTls(PortCase):
         until(lambda: call_etcd("auth/user/add", name="root", password="secret"), "the keyspace")
         self.assertTrue(call_etcd("auth/user/grant", user="root", role="root"))
         self.assertEqual((get(url).status, get(url, **WITH_SECRET).status), (403, 200))
+
+        def find_hot_range():
+            for _ in range(20):
+                call_etcd("kv/put", key=base64.b64encode(b"hot").decode())
+            loads = get(cluster.page(0, "console/loads"), **WITH_SECRET).json()
+            return next((one for one in loads.get("ranges", []) if one.get("hot_keys") and
+                         one["route"]["range"].get("collection_type") == ETCD_TYPE), None)
+        busy = until(find_hot_range, "the hot key")
+        own = cluster.page(0, f"console/range?range_id={busy['route']['range']['range_id']}")
+        for hot in busy["hot_keys"] + get(own, **WITH_SECRET).json().get("hot_keys", []):
+            self.assertEqual((hot["key"], hot["withheld"]), ("", True))
         self.assertTrue(call_etcd("auth/enable"))
         self.assertEqual(get(url, **WITH_SECRET).status, 403)
 

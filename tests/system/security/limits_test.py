@@ -10,9 +10,13 @@ import ssl
 import time
 from typing import Any
 
+from google.protobuf import empty_pb2, unknown_fields
+
 from tests.harness import network
 from tests.harness.waiting import until
 from tests.system.security.cluster import SecretCluster, SecurityCase, main
+
+RESERVES_FIELD = 11  # This is storage.v1.TxnTurn.reserves.
 
 
 class LimitsTest(SecurityCase):
@@ -82,6 +86,52 @@ class LimitsTest(SecurityCase):
         for call in waiting:
             call.cancel()
         self.assertEqual(self.cluster.metric(0, "client_trouble"), 0)
+
+    def test_a_limited_user_reserves_no_keys(self) -> None:
+        def reserves(caller: Any, key: bytes) -> bool:
+            caller.ok("KvService/Set", key=key)
+            turn = b""
+            for _ in range(2):
+                time.sleep(0.06)  # [T-71] So much of an attempt with a ticket must be lost.
+                lost = caller.ok("TxnService/Commit", comparisons=[dict(key=key, absent=True)],
+                                 operations=[dict(set=dict(key=key))], turn=turn)
+                turn = until(lambda: caller.ok("TxnService/AwaitTurn", queue=lost.queue).turn)
+            fields = unknown_fields.UnknownFieldSet(empty_pb2.Empty.FromString(turn))
+            return any(field.field_number == RESERVES_FIELD for field in fields)
+        self.assertTrue(reserves(self.application("free"), b"free"))
+        self.assertFalse(reserves(self.application("bound", "--operations=100"), b"bound"))
+
+    def test_the_deletion_of_a_prefix_pays_for_its_keys(self) -> None:
+        self.application("filler").ok("KvService/Batch", operations=[
+            dict(set=dict(key=b"old/%d" % number)) for number in range(250)])
+        cleaner = self.application("cleaner", "--operations=50")
+        began = time.monotonic()
+        steps = [cleaner.ok("KvService/DeleteInterval", prefix=b"old/")]
+        while steps[-1].continuation:
+            steps.append(cleaner.ok("KvService/DeleteInterval", prefix=b"old/",
+                                    continuation=steps[-1].continuation))
+        self.assertGreater(time.monotonic() - began, 2.5)
+        self.assertEqual([step.deleted for step in steps if step.deleted], [50] * 5)
+
+    def test_uploads_adapt_to_a_limit_of_bytes(self) -> None:
+        self.cluster.rasputin("collection", "create", "files", "--type=object")
+        for name in ("large", "many"):
+            self.cluster.rasputin("credential", "create", name, "--allow=read,write:files",
+                                  "--out", self.cluster.home / name, "--bytes=512KiB")
+        large = self.cluster.caller(token=(self.cluster.home / "large/token").read_text().strip())
+        begun = large.ok("ObjectService/BeginUpload", collection="files", name=b"unfinished")
+        self.assertEqual(begun.piece_bytes, 128 << 10)
+        data = bytes(range(251)) * 6000
+        self.command_of("large", "object", "put", "--collection=files", "one", "-", data=data)
+        self.assertEqual(self.command_of("many", "object", "get", "--collection=files", "one", "-"),
+                         data)
+        tree = self.cluster.home / "tree"
+        tree.mkdir()
+        for number in range(16):
+            (tree / str(number)).write_bytes(data[:256 << 10])
+        self.assertIn(b"16 objects sent", self.command_of(
+            "many", "object", "put", "--collection=files", "--timeout=3s", "--recursive", "tree/",
+            str(tree)))
 
     def test_clients_are_counted_by_user_and_tag_after_their_connections_end(self) -> None:
         self.cluster.rasputin("credential", "create", "watcher", "--allow=inspect", "--out",

@@ -25,6 +25,7 @@ CALLS = [
     ("TxnService/Snapshot", dict(intervals=[{}])),
     ("LeaseService/Grant", dict(ttl_ms=60000)),
     ("ChangeService/Subscribe", {}),
+    ("ChangeService/Watch", dict(key=b"k")),
     ("LogService/Append", dict(**STREAM, records=[dict(value=b"v")])),
     ("CollectionService/ListCollections", {}),
 ]
@@ -73,10 +74,12 @@ class CulpritsTest(unittest.TestCase):
         until(lambda: sentence.encode() in self.cluster.cli(*get).stderr,
               "the command line to name the missing stores")
         # Libraries make these calls without a deadline, and give up long before a minute.
-        began = time.monotonic()
-        for rpc, fields in (("KvService/Scan", {}), ("LogService/Read", STREAM)):
-            self.assertIn(sentence, self.caller.call(rpc, seconds=None, **fields).message)
-        self.assertLess(time.monotonic() - began, 50)
+        for rpc in ("KvService/Scan", "LogService/Read", "ChangeService/Subscribe"):
+            known = STREAM if rpc == "LogService/Read" else {}
+            for fields in (known, dict(known, collection="unheard-of")):
+                began = time.monotonic()
+                self.assertIn(sentence, self.caller.call(rpc, seconds=None, **fields).message)
+                self.assertLess(time.monotonic() - began, 10, (rpc, fields))
 
 
 if __name__ == "__main__":
