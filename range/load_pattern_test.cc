@@ -199,11 +199,11 @@ TEST_F(LoadPattern, AHotKeyIsIsolatedAndThenReported) {
 }
 
 TEST_F(LoadPattern, ATailIsSplitOnceAndThenReported) {
-  // What is left behind is enough after about 20 seconds.
+  // What is left behind is enough after about 20 seconds, and is measured up to 7 seconds later.
   Begin(10 << 20);
   uint64_t next = 0;
   const auto append = [&next](std::mt19937_64*) { return Set(next++, 300); };
-  RunSeconds(35, append);
+  RunSeconds(42, append);
   ASSERT_EQ(splits_.size(), 1u);
   EXPECT_THAT(splits_[0].split.reason,
               HasSubstr("of the requests move on beyond the highest keys"));
