@@ -45,7 +45,7 @@ ORDER = {
 _HEADERS_ABOVE = {
     "client/internal": "call_options cancellation client_options endpoint_text limits reader "
                        "status subscription client_logger",
-    "client/internal/streams": "cancellation client client_options status",
+    "client/internal/streams": "cancellation client client_options limits status",
 }
 
 _TABLE = "ORDER in tests/tools/tidy/folders.py"
