@@ -64,6 +64,8 @@ bool IsStaleRead(Rpc rpc, int64_t now_seconds, absl::Cord* request) {
       return AsksForOldState<kv::v1::GetRequest>(request->Flatten(), now_seconds);
     case Rpc::kKvScan:
       return AsksForOldState<kv::v1::ScanRequest>(request->Flatten(), now_seconds);
+    case Rpc::kKvBatch:
+      return AsksForOldState<kv::v1::BatchRequest>(request->Flatten(), now_seconds);
     case Rpc::kLogRead:
       return AsksForOldState<log::v1::ReadRequest>(request->Flatten(), now_seconds);
     case Rpc::kLogDescribe:
