@@ -189,7 +189,8 @@ class RepeatsTest(Test):
                 ("expected_offset", "LogService/Append", dict(append, expected_offset=0)),
                 ("time_ms", "LogService/Append", dict(append, time_ms=1)),
                 ("lease_id", "KvService/Set", dict(keeping, lease_id=1)),
-                ("no keep_expiry", "KvService/Batch", dict(operations=[dict(set=keeping)]))]:
+                ("no lease_id", "KvService/Batch",
+                 dict(operations=[dict(set=dict(key=b"k", lease_id=1))]))]:
             self.refused("INVALID_ARGUMENT", message, rpc, **fields)
         self.caller.ok("KvService/Set", key=b"k", idempotency_key="k" * 256)
 
