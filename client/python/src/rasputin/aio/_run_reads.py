@@ -217,7 +217,8 @@ class SnapshotReads(_Reads):
         keys = list(dict.fromkeys(keys))
         values: dict[bytes, bytes | None] = {}
         for first in range(0, len(keys), BATCH_OPERATIONS_MAX):
-            some = keys[first : first + BATCH_OPERATIONS_MAX]
+            end = first + BATCH_OPERATIONS_MAX
+            some = keys[first:end]
             if len(some) > 1:
                 values |= await self._get_in_batch(name, some)
             # A single get has room for any value, and repeats or reports any other error.
