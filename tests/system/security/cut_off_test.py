@@ -88,11 +88,13 @@ class CutOffTest(SecurityCase):
                             ("ChangeService/Watch", dict(key=b"k", after=version - 1))):
             self.expect(f"{rpc} with {list(fields)}", web.call(rpc, **fields), "OK")
 
+        needed = {"KvService/Get": dict(key=b"k"),
+                  "KvService/Batch": dict(operations=[dict(get=dict(key=b"k"))])}
         # A new request with one of these fields must be added to stale_reads.cc.
         for rpc in RPCS.keys() - {"TxnService/Snapshot"}:
             known = request_of(rpc).DESCRIPTOR.fields_by_name
             for field in {"at", "staleness_max_ms"}.intersection(known):
-                fields = {field: 1, **({"key": b"k"} if rpc == "KvService/Get" else {})}
+                fields = {field: 1, **needed.get(rpc, {})}
                 self.assertIn(STALE, str(web.call(rpc, **fields)), f"{rpc} with {field}")
         stale = dict(key=b"k", staleness_max_ms=DAY_MS)
         self.expect("root, stale", root.call("KvService/Get", **stale), "OK")
